@@ -36,9 +36,10 @@ type rootProjects struct {
 }
 
 func (p rootProjects) add(program, name, file string, port int) {
-	p.folders[name] = fixture.WriteFiles(p.t, map[string]string{"server.js": fmt.Sprintf(rootSite, file, port), ".env": "KEY=leaked\nOLD=1\n",
-		"meshnode.yaml": fmt.Sprintf("apps: [{name: %[1]s, script: server.js, total: 1, hosts: [%[1]s.example.com], shared_paths: [uploads], "+
-			"rollout: {watch: 100ms}}]", name)})
+	p.folders[name] = fixture.WriteFiles(p.t, map[string]string{"server.js": fmt.Sprintf(rootSite, file, port),
+		".env": "KEY=leaked\nOLD=1\n",
+		"meshnode.yaml": fmt.Sprintf("apps: [{name: %[1]s, script: server.js, total: 1, hosts: [%[1]s.example.com], "+
+			"shared_paths: [uploads], rollout: {watch: 100ms}}]", name)})
 	p.deploy(program, name)
 }
 

@@ -48,7 +48,8 @@ func BenchmarkLoopback(b *testing.B) {
 					code := fmt.Sprintf("require('http').createServer((q, r) => r.end('%d')).listen(%d)", j, port)
 					dir, site := b.TempDir(), fmt.Sprint("site", j)
 					fixture.WriteFile(b, filepath.Join(dir, "server.js"), code)
-					r := n.RunIn(dir, program, "deploy", "-n", site, "-i", "1", "-host", site+".test", "-tls", "off", "-settle", "0", "server.js")
+					r := n.RunIn(dir, program, "deploy", "-n", site, "-i", "1", "-host", site+".test", "-tls", "off", "-settle", "0",
+						"server.js")
 					if r.Code != 0 {
 						b.Fatal(r.Err)
 					}

@@ -62,7 +62,8 @@ func TestLaptopDeploysWhatACloneWould(t *testing.T) {
 	awaitInApp(t, p.N, "shop", "echo $(ls -d .env .env.local 2>/dev/null)", ".env")
 }
 
-const leakingServer = `const fs = require('fs'), leak = () => [process.env.API_KEY, process.env.STORE_URL, fs.readFileSync('.env', 'utf8')].join(' ')
+const leakingServer = `const fs = require('fs')
+const leak = () => [process.env.API_KEY, process.env.STORE_URL, fs.readFileSync('.env', 'utf8')].join(' ')
 console.log('leak:', leak(), 'on port', process.env.SMALL)
 if (fs.readFileSync('VERSION', 'utf8') === 'broken') throw new Error(leak())
 require('http').createServer((q, s) => {

@@ -94,7 +94,8 @@ func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 	n.Must("start", "-n", "later", "-settle", "0", "sleep", "--", "1d")
 	expectCode(t, n.Run("snapshot", "restore", "-yes", file), 2, "no key at hand opens it", "-key-file")
 	n.Must("describe", "later")
-	restore := []string{"restore", "-yes", "-delete-others", "-key-file", fixture.WriteFile(t, filepath.Join(dir, "key"), string(key)), file}
+	restore := []string{"restore", "-yes", "-delete-others", "-key-file", fixture.WriteFile(t, filepath.Join(dir, "key"), string(key)),
+		file}
 	project.ExpectText(t, n.Must("snapshot", restore...), "restored: shared/shop/uploads on h1", "later: deleted")
 	expectSite(p, "shop.test", "/uploads", "[logo,photo]")
 	expectSite(p, "shop.test", "/", "1sesame")

@@ -31,7 +31,8 @@ func TestStageGetsNothingOfProduction(t *testing.T) {
 			p.Release("1", 0, "-settle", "0")
 			project.ExpectText(t, p.Release("2", 2, "-stage", "qa"), "would get production's DATABASE_URL", "-secret-env", "-shared-env")
 			otherSpelling := strings.Replace(liveURL, ".com", ".com:5432", 1) + "?sslmode=require"
-			project.ExpectText(t, p.Release("2", 2, "-stage", "qa", "-secret-env", "DATABASE_URL="+otherSpelling), "production's DATABASE_URL")
+			project.ExpectText(t, p.Release("2", 2, "-stage", "qa", "-secret-env", "DATABASE_URL="+otherSpelling),
+				"production's DATABASE_URL")
 			p.ExpectRuns("shop")
 
 			p.Release("2", 0, "-stage", "qa", "-settle", "0", "-secret-env", "DATABASE_URL="+stagingURL)

@@ -26,7 +26,8 @@ func (n *Node) AwaitDataRecord(path string, isWanted bool) {
 	n.lab.t.Helper()
 	record := regexp.MustCompile(fmt.Sprintf(`%q:\s*\[\s*%q`, n.Name, path))
 	Eventually(n.lab.t, time.Minute, func() error {
-		if record.MatchString(n.Run("snapshot", "save", "-plain", "-partial", "-").Out) != isWanted { // other commands show the servers' latest reports
+		if record.MatchString(n.Run("snapshot", "save", "-plain", "-partial",
+			"-").Out) != isWanted { // other commands show the servers' latest reports
 			return fmt.Errorf("%s on %s should be recorded: %t", path, n.Name, isWanted)
 		}
 		return nil

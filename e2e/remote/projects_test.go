@@ -96,7 +96,8 @@ func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
 	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
 	m.expect(deploy+"-build-on server -stage preview", 2, "production's DB", "-shared-env DB")
 	m.expect(deploy+"-build-on server -stage preview -same-secrets", 0)
-	m.expect("sed -i 's/\"build\"/\"heroku-postbuild\"/' package.json; "+deployFast+"-stage preview", 2, "production's DB") // the stored value
+	m.expect("sed -i 's/\"build\"/\"heroku-postbuild\"/' package.json; "+deployFast+"-stage preview", 2,
+		"production's DB") // the stored value
 }
 
 func TestStaticSiteHasOnlyItsOutput(t *testing.T) {

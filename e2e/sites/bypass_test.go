@@ -63,7 +63,8 @@ func TestNewSiteWaitsForItsCertificate(t *testing.T) {
 	expectGuarded(p, "shop.example.com", "/", "", http.StatusOK)
 }
 
-const linkPreview = `require('http').createServer((q, r) => fetch('http://127.0.0.1:' + q.url.slice(1), { headers: { connection: 'close' } })
+const linkPreview = `require('http').createServer((q, r) =>
+  fetch('http://127.0.0.1:' + q.url.slice(1), { headers: { connection: 'close' } })
   .then((answer) => answer.text()).then((text) => r.end(text), () => r.end('refused'))).listen(4000);`
 
 func TestClosedPortRefusesOtherProjects(t *testing.T) {
@@ -76,7 +77,8 @@ func TestClosedPortRefusesOtherProjects(t *testing.T) {
 			n, shop := l.Cluster()[0], writeSelfCaller(t, "shop")
 			n.Must("set", "isolation="+isolation)
 			deployFolder(t, n, shop)
-			service := fixture.WriteFiles(t, map[string]string{"server.js": "require('http').createServer((q, r) => r.end('rates')).listen(5000)"})
+			const rates = "require('http').createServer((q, r) => r.end('rates')).listen(5000)"
+			service := fixture.WriteFiles(t, map[string]string{"server.js": rates})
 			deployFolder(t, n, service, "-n", "rates", "-i", "1", "server.js")
 			blog := fixture.WriteFiles(t, map[string]string{"server.js": linkPreview})
 			deployFolder(t, n, blog, "-n", "blog", "-i", "1", "-host", "blog.test", "-tls", "off", "server.js")
@@ -110,7 +112,8 @@ func TestClosedPortRefusesOtherProjects(t *testing.T) {
 
 func TestRollbackKeepsSecurity(t *testing.T) {
 	site := func(password, secrets string) string {
-		return "hosts: [shop.test], tls: off, locations: { /admin: { basic_auth: { ann: " + password + " } } }, secret_env: { " + secrets + " }"
+		return "hosts: [shop.test], tls: off, locations: { /admin: { basic_auth: { ann: " + password + " } } }, " +
+			"secret_env: { " + secrets + " }"
 	}
 	const app = "name: shop, script: server.js, instances: 1, rollout: { watch: 0 }, "
 	p := newGuardedShop(t, site("leaked", "GREETING: -leaked, OLD_KEY: needed"))

@@ -2,7 +2,6 @@ package streams
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -107,16 +106,6 @@ func expectCleanEnd(t *testing.T, events io.Reader) {
 	if err != nil || tail[len(tail)-2:] != "\n\n" {
 		t.Errorf("the event stream ends with %q: %v", tail, err)
 	}
-}
-
-func checkWarning(n *lab.Node, code string) error {
-	status, err := n.Status()
-	for _, w := range status.Warnings {
-		if w.Code == code {
-			return nil
-		}
-	}
-	return errors.Join(err, fmt.Errorf("no %s among %+v", code, status.Warnings))
 }
 
 // newClusterWithOldApp returns one server with the data folder of a version in which streams never moved.

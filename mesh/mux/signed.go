@@ -67,7 +67,8 @@ func newNonce() ([]byte, error) {
 }
 
 // DialSigned opens a stream for a forward to a peer in plain text, both sides having proved that they hold the cluster key. What is said on it
-// before it is a client's can be signed (Sign); the client's bytes are neither secret nor protected. It blocks as Dial does. Without a cluster key
+// before it is a client's can be signed (Sign); the client's bytes are neither secret nor protected. It blocks as Dial does. Without a
+// cluster key
 // it is the same as Dial.
 func (m *Mux) DialSigned(ctx context.Context, addr string) (net.Conn, error) {
 	if m.secure.Load() == nil {

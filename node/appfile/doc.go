@@ -13,7 +13,8 @@
 // first problem, with the name of the flag.
 //
 // Files in reading order: option.go (the table of options, and how a row gets its value; the rows stand in process.go, workers.go, restarts.go, logs.go,
-// clients.go, rules.go and redirects.go), appconfig.go (what options mean together), flags.go (from flags to a spec.App), change.go (flags
+// clients.go, site.go, rules.go and redirects.go), appconfig.go (what options mean together), flags.go (from flags to a spec.App),
+// change.go (flags
 // that change an existing app), lists.go (what such a flag keeps of a list),
 // load.go (from a file to its apps), draft.go and entries.go (from one app's keys to a spec.App),
 // selection.go (which apps are wanted), folders.go (relative paths), service.go (options of services), environment.go (which variables are

@@ -99,7 +99,8 @@ func (c base) handleLocalObstacles(ctx context.Context, _ api.Request, in api.Ob
 func checkTrustedProxies(app, old spec.App) error {
 	trustsAll := func(a spec.App) bool { return len(a.Clients.ProxyProtocol) > 0 && len(a.Clients.TrustedProxies) == 0 }
 	if trustsAll(app) && !app.Stopped && (!trustsAll(old) || app.Bundle.Name != old.Bundle.Name) {
-		return api.Errorf(api.CodeInvalid, "name the load balancer's network: trusted_proxies in the app file, or -trusted-proxy 10.0.0.0/8",
+		return api.Errorf(api.CodeInvalid,
+			"name the load balancer's network: trusted_proxies in the app file, or -trusted-proxy 10.0.0.0/8",
 			"%s: with proxy_protocol alone, anybody who reaches the port could claim any address", app.Name)
 	}
 	return nil

@@ -91,7 +91,8 @@ func (c *appController) listLostNodeNotes(ctx context.Context, apps []spec.App, 
 		apps[i].Name, version)}
 }
 
-// prepareApps validates the apps. Renew forces new workers; Switches marks an app that is only stopped: it was renamed, or has left its file.
+// prepareApps validates the apps. Renew forces new workers; Switches marks an app that is only stopped: it was renamed, or has left its
+// file.
 func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, apps []spec.App, reports map[string]api.LocalStatus) (
 	wanted []deployment.DesiredApp, err error,
 ) {

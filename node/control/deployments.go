@@ -142,13 +142,19 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 	if err != nil {
 		return api.Deployment{}, err
 	}
-	return c.commitRollback(ctx, name, wanted, notes, state, reports)
+	out, err := c.commitRollback(ctx, name, wanted, state, reports)
+	if err != nil {
+		return out, err
+	}
+	out.Notes = append(notes, out.Notes...)
+	return out, nil
 }
 
-// commitRollback starts the deployment that restores a project's apps, and adds to the notes what else the operator should know.
-func (c *appController) commitRollback(ctx context.Context, name string, wanted []deployment.DesiredApp, notes []string,
+// commitRollback starts the deployment that restores a project's apps, with notes on what else the operator should know.
+func (c *appController) commitRollback(ctx context.Context, name string, wanted []deployment.DesiredApp,
 	state *spec.Cluster, reports map[string]api.LocalStatus,
 ) (api.Deployment, error) {
+	var notes []string
 	if deployment.KeepsFiles(wanted, state) {
 		notes = append(notes, "this undoes a change of settings, and the files stay; for the previous files: meshnode rollback -force "+
 			api.ShellQuote(name))

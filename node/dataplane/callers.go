@@ -64,7 +64,8 @@ func (r *routes) publishGuests(s portState, plan []decision) {
 		slices.SortFunc(all, func(a, b listener) int { return compareBools(b.isPreferredTo(&a, 0), a.isPreferredTo(&b, 0)) })
 	}
 	next.closed = findClosedPorts(s.config, next.owners)
-	next.isUndecided = slices.ContainsFunc(next.owners, func(l listener) bool { return s.config.HasUndecidedPort(s.config.Apps.Get(l.app)) })
+	next.isUndecided = slices.ContainsFunc(next.owners,
+		func(l listener) bool { return s.config.HasUndecidedPort(s.config.Apps.Get(l.app)) })
 	hadGuests, previous := r.callers.hasGuests(s.port), r.callers.findPort(s.port)
 	r.callers.ports.Store(s.port, &next)
 	for app := range next.closed {

@@ -176,7 +176,9 @@ func (p *Plane) FindOutsideClient(app string) string {
 	client, hasUnseen := p.Proxy.Listeners.FindOutsider(app)
 	for _, l := range p.Proxy.Listeners.List() {
 		if l.App == app && !client.IsValid() { // its connection may be older than this process
-			client = procfs.FindOutsidePeer(l.Addr.Port())
+			var err error
+			client, err = sockdiag.FindOutsidePeer(l.Addr.Port())
+			hasUnseen = hasUnseen || err != nil
 		}
 	}
 	switch {

@@ -40,7 +40,8 @@ func timeStoring(b *testing.B, slot *Slot, text string, mask *secrets.Mask) time
 func BenchmarkMask(b *testing.B) {
 	var text strings.Builder
 	for i := range 50_000 {
-		fmt.Fprintf(&text, `{"level":30,"time":%d,"reqId":"%s","path":"/orders/%d","msg":"request completed"}`+"\n", 1800000000+i, rand.Text(), i)
+		fmt.Fprintf(&text, `{"level":30,"time":%d,"reqId":"%s","path":"/orders/%d","msg":"request completed"}`+"\n", 1800000000+i,
+			rand.Text(), i)
 	}
 	for _, shortest := range []int{8, 24} {
 		b.Run(fmt.Sprint("shortest-", shortest), func(b *testing.B) {

@@ -12,7 +12,8 @@ func TestLogsLoseSecretsAndKeepTheRest(t *testing.T) {
 	secret := []string{"DATABASE_URL=postgres://shop:p#ss\"word@db/shop", "PORT=3000", "DEBUG=true", "DB_HOST=localhost",
 		"PEM=-----BEGIN KEY-----\nMIIEvQIBADANBg\n-----END KEY-----",
 		"file:.env=STRIPE_KEY=sk_live_1\nLICENCE=a1b2c3d4e5f6a7b8\nNAME=myshop\nAPI=https://api.example.com/v1\n" +
-			"HOOK=https://hooks.example.com/T0/Xy0123456789abcdefgh\nDSN=https://0123456789abcdef01@o1.example.com/1\nDEV=pg://a:password@db\n"}
+			"HOOK=https://hooks.example.com/T0/Xy0123456789abcdefgh\nDSN=https://0123456789abcdef01@o1.example.com/1\n" +
+			"DEV=pg://a:password@db\n"}
 	mask := NewMask(ListHidden(plain, secret))
 	for _, hidden := range []string{"plain-token-1", "cache-pw-1", `postgres://shop:p#ss"word@db/shop`, `p#ss"word`, `p#ss\"word`,
 		"p%23ss%22word", "MIIEvQIBADANBg", "sk_live_1", "a1b2c3d4e5f6a7b8", "Xy0123456789abcdefgh", "0123456789abcdef01", ":password@"} {

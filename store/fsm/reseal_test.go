@@ -49,7 +49,8 @@ func TestReseal(t *testing.T) {
 		t.Error("the state before has changed")
 	}
 	sameAfterSnapshot(t, m)
-	if b, err := Encode(Command{Reseal: &Reseal{App: "web", Values: map[string]string{"sealed:a": "sealed:b"}}}); err != nil || b[0] != 12 || b[1] != releasedVersion ||
+	if b, err := Encode(Command{Reseal: &Reseal{App: "web", Values: map[string]string{"sealed:a": "sealed:b"}}}); err != nil ||
+		b[0] != 12 || b[1] != releasedVersion ||
 		string(b[10:]) != `{"app":"web","values":{"sealed:a":"sealed:b"}}` {
 		t.Errorf("%q, %v", b, err)
 	}

@@ -134,5 +134,8 @@ func (a *App) Admits(caller *App) bool {
 	if len(a.Web.Callers) == 0 {
 		return !a.isNew() && !caller.isNew()
 	}
-	return slices.ContainsFunc(a.Web.Callers, func(name string) bool { return name == project || name == caller.Name || name == AllCallers })
+	return slices.ContainsFunc(a.Web.Callers, func(name string) bool {
+		return name == project || name == caller.Name ||
+			name == AllCallers
+	})
 }

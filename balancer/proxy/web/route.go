@@ -136,7 +136,8 @@ func (c *client) admitRequest(r *http1.Request, rt *routeResult) (refusal *http1
 			}
 			return nil
 		}
-		if awaits := rt.site.AwaitsCertificate; awaits != nil && awaits(string(normalizeHost(make([]byte, 0, 256), r.Host))) && !isChallenge(r.Target) {
+		if awaits := rt.site.AwaitsCertificate; awaits != nil && awaits(string(normalizeHost(make([]byte, 0, 256), r.Host))) &&
+			!isChallenge(r.Target) {
 			rt.reply = &localReply{status: 503, text: textNoCertificate, retryAfter: certificateWait}
 			return nil
 		}

@@ -42,7 +42,7 @@ func changeVerb() verb {
 					if err != nil {
 						return err
 					}
-					return f.applyOverrides(ctx, c, client, apps, flags, sharedEnv)
+					return f.applyOverrides(ctx, c, client, apps, overrides{flags: flags, sharedEnv: sharedEnv})
 				})
 			}
 		},
@@ -104,10 +104,15 @@ func appsOfProject(status api.Status, project string) (names []string) {
 	return names
 }
 
+// overrides are what a command changes.
+type overrides struct {
+	flags     *appfile.Flags
+	sharedEnv []string
+}
+
 // applyOverrides rolls the apps out with the flags set as overrides: settings that outlast later deploys of the app file.
-func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *api.Client, apps []spec.App, flags *appfile.Flags,
-	sharedEnv []string,
-) error {
+func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *api.Client, apps []spec.App, given overrides) error {
+	flags, sharedEnv := given.flags, given.sharedEnv
 	if len(apps) == 0 {
 		return usagef("there are no apps")
 	}

@@ -41,7 +41,8 @@ func (s *snapshotFlags) resumeOffSite(ctx context.Context, plan *restore.Plan) (
 		err = plan.RestoreBucket(ctx, s.databases.Client)
 	}
 	if err != nil {
-		return fmt.Errorf("the off-site backups are missing; unless this is a rehearsal, run: meshnode set backup_bucket=URL (%s)", err.Error())
+		return fmt.Errorf("the off-site backups are missing; unless this is a rehearsal, run: meshnode set backup_bucket=URL (%s)",
+			err.Error())
 	}
 	return nil
 }

@@ -130,7 +130,8 @@ func TestSnapshotRestore(t *testing.T) {
 		"setting idle_timeout: becomes its default",
 		"",
 	}, "\n")
-	term.expect(t, "snapshot restore -delete-others b.snap", exitRefused, "", plan+"Apply these changes? [y/N] \nmeshnode: nothing was changed\n")
+	term.expect(t, "snapshot restore -delete-others b.snap", exitRefused, "",
+		plan+"Apply these changes? [y/N] \nmeshnode: nothing was changed\n")
 	if len(f.asked) > 0 {
 		t.Fatalf("asked %q", f.asked)
 	}

@@ -19,7 +19,8 @@ import (
 
 func snapshotVerb() verb {
 	return verb{
-		name: "snapshot", args: "save|inspect|decrypt|restore <file>", brief: "back up the cluster to one file, or inspect or restore a backup",
+		name: "snapshot", args: "save|inspect|decrypt|restore <file>",
+		brief: "back up the cluster to one file, or inspect or restore a backup",
 		more: []string{
 			"save writes apps with their data, databases, settings, secrets, certificates and operators,",
 			"encrypted with the cluster key; - is standard output.",

@@ -34,7 +34,8 @@ func TestFailedLoginIsExplained(t *testing.T) {
 		stderr, want string
 	}{
 		{127, "sh: meshnode: not found\n", "meshnode is not in the PATH"}, {3, "", "ssh has ended with exit code 3"},
-		{2, `meshnode: there is no verb "ssh-relay"`, "it runs a version of meshnode that is too old"}, {1, "hello\nmeshnode: a\nb\n", "a; b"},
+		{2, `meshnode: there is no verb "ssh-relay"`, "it runs a version of meshnode that is too old"},
+		{1, "hello\nmeshnode: a\nb\n", "a; b"},
 		{255, strings.Repeat("banner\n", 1000) + "meshnode: a\r\nssh: refused.\r\n", "banner; meshnode: a; refused"},
 	} {
 		if got := explainMissingRelay(&loginError{code: tt.code, stderr: tt.stderr}).Error(); !strings.HasPrefix(got, tt.want) {

@@ -88,7 +88,7 @@ func (srv *nginxServer) finishSite() {
 	}
 	if srv.listener.proxyProtocol && len(srv.scope.groups["set_real_ip_from"]) == 0 {
 		srv.notes.addTodo(directive{name: "listen", args: []string{"proxy_protocol"}, pos: srv.source.pos},
-			"any client could send a PROXY header, so deploy needs your proxy's network in the app file, like trusted_proxies: [10.0.0.0/8]")
+			"any client could send a PROXY header, so deploy needs your proxy's network, like trusted_proxies: [10.0.0.0/8]")
 	}
 	if d := srv.scope.last("ssl_reject_handshake"); d.arg(0) == "on" && len(srv.routes) == 0 {
 		srv.notes.addInfo(d, "the handshake is not rejected: a host without an app gets 404, if the client accepts the certificate")

@@ -22,8 +22,8 @@ var (
 	uploadFolderRE = regexp.MustCompile(`(^|/)(uploads?|attachments)/`)
 	dataFolderRE   = regexp.MustCompile(`(^|/)(\.?data|db|databases?|storage|sessions|backups?|dumps?|pgdata|media)/`)
 	// outputFolderRE matches packages, and the folders into which builds write.
-	outputFolderRE = regexp.MustCompile(`(^|/)(node_modules|vendor|\.?venv|site-packages|\.yarn|dist|build|out|target|_site|public|static|src|` +
-		`generated|\.next|\.nuxt|\.output|\.svelte-kit)/`)
+	outputFolderRE = regexp.MustCompile(`(^|/)(node_modules|vendor|\.?venv|site-packages|\.yarn|dist|build|out|target|_site|` +
+		`public|static|src|generated|\.next|\.nuxt|\.output|\.svelte-kit)/`)
 	codeFileRE = regexp.MustCompile(`\.([cm]?[jt]sx?|map|node|wasm|py|rb|php|css|prisma)$`)
 )
 
@@ -73,7 +73,8 @@ func (p *Project) needsEnvFile(base, stage string) bool {
 	return slices.ContainsFunc(p.Apps, func(app spec.App) bool {
 		manifest, _ := ReadManifest(app.Dir) // package.json is optional
 		words := strings.Fields(strings.Join(app.Command, " ") + " " + manifest.Scripts["start"])
-		return base == ".env."+app.Env["NODE_ENV"] || slices.ContainsFunc(words, func(word string) bool { return strings.HasSuffix(word, base) })
+		return base == ".env."+app.Env["NODE_ENV"] ||
+			slices.ContainsFunc(words, func(word string) bool { return strings.HasSuffix(word, base) })
 	})
 }
 

@@ -15,7 +15,8 @@ import (
 // usualFile stands for meshnode.yaml and ecosystem.config.js, one of which may replace the other.
 const usualFile = "app-file"
 
-// nameFile returns the spec.Saved.File of this deploy's apps. Several folders may deploy into one project, each with a file of the same name.
+// nameFile returns the spec.Saved.File of this deploy's apps. Several folders may deploy into one project, each with a file of the same
+// name.
 func (d *draft) nameFile() string {
 	origin := "@" + digest(cmp.Or(d.id.Source.Origins...))
 	switch {

@@ -44,7 +44,8 @@ func TestRollbackKeepsTheCurrentGuards(t *testing.T) {
 		"the office has moved":      {"/m:allow=10.1.0.0/16", "site:allow=10.2.0.0/16", "site:allow=10.2.0.0/16 /m"},
 		"below an open path": {"site:password=a /api:off=basic_auth /api/x:password=b", "site:password=c /api:off=basic_auth",
 			"site:password=c /api:off=basic_auth /api/x:password=b"},
-		"below a wider rule":     {"site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16", "site:allow=10.0.0.0/8", "site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16"},
+		"below a wider rule": {"site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16", "site:allow=10.0.0.0/8",
+			"site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16"},
 		"a block went with code": {"/m:deny=10.0.0.1", "", "/m:deny=10.0.0.1"},
 		"the blocked clients":    {"site:deny=10.0.0.1", "site:deny=10.0.0.2", "site:deny=10.0.0.2"},
 	} {

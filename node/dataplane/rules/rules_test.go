@@ -24,7 +24,8 @@ func TestParts(t *testing.T) {
 		p.Web.Locations, p.Web.Paths = nil, nil
 	}
 	open := spec.Web{Rules: spec.Rules{StripPath: true, ErrorPages: map[string]string{}}}
-	admin := spec.Web{MaxBody: 50, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site", "A: admin"}, Deny: []string{"all"}, ErrorPages: map[string]string{"404": "/c", "5xx": "/b"}}}
+	admin := spec.Web{MaxBody: 50, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site", "A: admin"}, Deny: []string{"all"},
+		ErrorPages: map[string]string{"404": "/c", "5xx": "/b"}}}
 	raw := spec.Web{Rules: spec.Rules{StripPath: true, Headers: site.Rules.Headers, ErrorPages: site.Rules.ErrorPages}}
 	api := raw
 	api.ResponseTimeout, api.MaxBody, api.Rules.Deny = -1, 50, []string{"all"}

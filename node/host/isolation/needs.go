@@ -88,7 +88,8 @@ func (n *Needs) AddSources(folder string, command []string) {
 			return nil //nolint:nilerr // go on with the rest
 		case left <= 0:
 			return filepath.SkipAll
-		case entry.IsDir() && (entry.Name()[0] == '.' || slices.Contains([]string{"node_modules", "vendor", "venv", "public"}, entry.Name())):
+		case entry.IsDir() && (entry.Name()[0] == '.' ||
+			slices.Contains([]string{"node_modules", "vendor", "venv", "public"}, entry.Name())):
 			return filepath.SkipDir
 		case !entry.Type().IsRegular() || !sourceFileRE.MatchString(entry.Name()) || strings.Contains(entry.Name(), "lock"):
 			return nil

@@ -2,8 +2,9 @@ package appdata
 
 import (
 	"cmp"
-	"encoding/json"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"meshnode/node/host/isolation"
@@ -50,8 +51,12 @@ func (d *Store) FindLoss(project string, apps []RootApp, programs []string) stri
 
 func (d *Store) addNeeds(needs *isolation.Needs, root RootApp, home string) {
 	app := root.App
-	settings, _ := json.Marshal([]any{app.Env, app.Logs, app.Web.Root, app.Web.MaintenancePage, app.Web.AllErrorPages()}) // it cannot fail
-	needs.AddText(string(settings) + "\n" + strings.Join(root.Secrets, "\n"))
+	settings := slices.Concat(slices.Collect(maps.Values(app.Env)), root.Secrets,
+		[]string{app.Logs.Out, app.Logs.Err, app.Logs.Both, app.Web.Root, app.Web.MaintenancePage})
+	for _, pages := range app.Web.AllErrorPages() {
+		settings = slices.AppendSeq(settings, maps.Values(pages))
+	}
+	needs.AddText(strings.Join(settings, "\n"))
 	if !app.IsFileServer() {
 		needs.AddScript(strings.Join(app.Command, " "))
 		needs.AddSources(d.ReleaseDir(app), app.Command)

@@ -88,7 +88,8 @@ func TestEmptyFileYieldsToOneThatAReleaseAdds(t *testing.T) {
 	d := openUnwatched(t)
 	first := unpackShop(t, d, nil, "server.js", "1").start().write("db/data", "", "db/orders", "app")
 	first.exit()
-	unpackShop(t, d, nil, "server.js", "1", "db/data", "tables", "db/orders", "laptop").start().expect("db/data", "tables", "db/orders", "app")
+	unpackShop(t, d, nil, "server.js", "1", "db/data", "tables", "db/orders", "laptop").start().expect("db/data", "tables", "db/orders",
+		"app")
 }
 
 func TestDataCopiedIntoTheProjectOutlastsARollback(t *testing.T) {

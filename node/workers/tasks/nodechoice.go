@@ -133,9 +133,11 @@ func (f nodeFacts) choose(index nodejs.Index, indexErr error) (choice api.NodeCh
 		choice.Version, choice.Asked = best, strings.Join(f.Ranges, " and ")
 		choice.Note = fmt.Sprintf("the project asks for Node.js %s, so the release gets %s", choice.Asked, best)
 	case takesDefault:
-		choice.Version, choice.Note = best, fmt.Sprintf("the project gets Node.js %s, and keeps that major version until .nvmrc names another", best)
+		choice.Version = best
+		choice.Note = fmt.Sprintf("the project gets Node.js %s, and keeps that major version until .nvmrc names another", best)
 	case f.kept != "" && update != "" && indexErr == nil:
-		choice.Version, choice.Note = update, fmt.Sprintf("the release gets Node.js %s in place of %s; an exact version in .nvmrc stays", update, f.kept)
+		choice.Version, choice.Note = update, fmt.Sprintf("the release gets Node.js %s in place of %s; an exact version in .nvmrc stays",
+			update, f.kept)
 	case f.isNew && indexErr != nil:
 		choice.Note = fmt.Sprintf("the project runs on %s, because no other can be downloaded: %v", describeNode("", "Node.js "+f.system),
 			indexErr)
