@@ -100,8 +100,9 @@ func TestOffSiteBackupsGoOnAfterARestore(t *testing.T) {
 	l, file := lab.New(t, 3), filepath.Join(t.TempDir(), "backup.snap")
 	s3, production := storage.Start(t, l), newServers(l, 1, 1)[0]
 	p := project.New(t, l, production, "name: shop, script: server.js, total: 1, shared_paths: [uploads]")
-	p.Release("1", 0, "-settle", "0")
-	p.ExpectAnswer(3000, "/write", "1")
+	p.Write(".env", "STRIPE_KEY=marker-env\n")
+	p.Release("marker-upload", 0, "-settle", "0", "-secret-env", "TOKEN=marker-secret")
+	p.ExpectAnswer(3000, "/write", "marker-upload")
 	production.Must("set", "backup_bucket="+s3.URL)
 	production.Must("db", "backup")
 	production.Must("snapshot", "save", file)
@@ -116,6 +117,9 @@ func TestOffSiteBackupsGoOnAfterARestore(t *testing.T) {
 	for name, content := range before {
 		if after[name] != content {
 			t.Errorf("the restored cluster has changed %s", name)
+		}
+		if strings.Contains(name+content, "marker-") {
+			t.Errorf("the bucket shows a marker in %s", name)
 		}
 	}
 

@@ -95,7 +95,7 @@ func (c base) handleLocalObstacles(ctx context.Context, _ api.Request, in api.Ob
 	return out, nil
 }
 
-// checkTrustedProxies refuses settings that would let anybody claim an address.
+// checkTrustedProxies refuses settings that would let any client claim an address.
 func checkTrustedProxies(app, old spec.App) error {
 	trustsAll := func(a spec.App) bool { return len(a.Clients.ProxyProtocol) > 0 && len(a.Clients.TrustedProxies) == 0 }
 	if trustsAll(app) && !app.Stopped && (!trustsAll(old) || app.Bundle.Name != old.Bundle.Name) {

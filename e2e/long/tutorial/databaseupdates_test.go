@@ -69,8 +69,10 @@ func TestDeletedDatabaseReturnsFromTheBucket(t *testing.T) {
 	w := newShop(t)
 	s3 := storage.Start(t, w.Lab)
 	w.openShop("-i 1")
+	w.Must(`sql "create table notes as select 'marker-row'"`)
 	w.Show("meshnode set backup_bucket="+s3.URL+" && meshnode db backup && meshnode snapshot save -partial ~/file.snap && "+
 		"set=$(meshnode db list -off-site | grep -om 1 'meshnode-2[^ ]*') && meshnode db list -off-site", " complete$")
+	fixture.RunShell(t, s3.Download(), "grep -rqa age-encryption . && ! grep -rlaE 'marker-row|PGDMP|REDIS0' .")
 	w.Must("meshnode db delete shop-postgres -confirm shop-postgres && meshnode db delete shop-redis -confirm shop-redis")
 	w.ExpectRefusal("meshnode snapshot restore -yes ~/file.snap", "shop-postgres is missing", "shop-redis is missing")
 	w.Show("meshnode snapshot restore -yes "+s3.URL+" && curl -f web-2/order && meshnode db shell redis -- get session", "^2$", "^ann$")

@@ -148,7 +148,7 @@ func isSystemFolder(path string) bool {
 	return slices.Contains(folders, path) || spec.Within(path, "/proc") || spec.Within(path, "/sys") || spec.Within(path, "/dev")
 }
 
-// mayUse expects a need to write, except for programs and where systems keep what nobody writes.
+// mayUse expects a need to write, except for programs and in the read-only folders of a system.
 func mayUse(u User, path string) bool {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {

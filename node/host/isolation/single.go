@@ -40,7 +40,7 @@ func checkServer(folder string) error {
 	}
 	program, _ := os.Executable()
 	for _, path := range []string{folder, program, tool.Find("node")} {
-		if dir := FindClosedParent(path); dir != "" {
+		if dir := findClosedParent(path); dir != "" {
 			return fmt.Errorf("%s closes %s to other users", dir, path)
 		}
 	}
@@ -49,8 +49,8 @@ func checkServer(folder string) error {
 
 func isWritable(dir string) bool { return unix.Access(dir, unix.W_OK) == nil }
 
-// FindClosedParent returns a folder above path that other users cannot enter, or "". The path need not exist.
-func FindClosedParent(path string) string {
+// findClosedParent returns a folder above path that other users cannot enter, or "". The path need not exist.
+func findClosedParent(path string) string {
 	resolved, _ := filepath.EvalSymlinks(path)
 	for _, start := range []string{path, resolved} {
 		for dir := filepath.Dir(start); len(dir) > 1; dir = filepath.Dir(dir) {
