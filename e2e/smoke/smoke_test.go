@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/traffic"
 )
 
 // waitTimeout limits each wait for an event. It is long because other packages are built and tested at the same time.
@@ -111,7 +112,15 @@ func (s *shop) deploy(t *testing.T) {
 	s.write(t, "meshnode.yaml",
 		"apps: [{ name: shop, script: server.js, instances: 1, tls: manual, own_port: true, hosts: ["+strings.Join(s.hosts(), ", ")+"] }]")
 	s.nodes[2].Must("deploy", s.dir)
-	s.expect(t, "http", 8080)
+	for _, n := range s.nodes {
+		lab.Eventually(t, waitTimeout, func() error {
+			page, err := traffic.AskSite(t.Context(), s.lab, n.URL(8080, "/"), "shop.test")
+			if !strings.Contains(page, "waiting for its HTTPS certificate") {
+				return fmt.Errorf("without a certificate, %s gives %q: %w", n.Name, page, err)
+			}
+			return nil
+		})
+	}
 }
 
 func (s *shop) importCertificate(t *testing.T) {
