@@ -106,7 +106,7 @@ func TestSiteOverTLS(t *testing.T) {
 		})
 	}
 	for _, n := range nodes {
-		expect(n, "http", 80, http.StatusOK) // there is no certificate yet
+		expect(n, "http", 80, http.StatusServiceUnavailable) // there is no certificate yet
 	}
 	nodes[0].Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 	for _, n := range nodes {
