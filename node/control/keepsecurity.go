@@ -32,7 +32,7 @@ func (c base) keepSecurity(ctx context.Context, restored, current spec.App, with
 	}
 	if current.Web.IsHTTP() && app.Web.IsHTTP() {
 		app.Web = rules.KeepGuards(app.Web, current.Clone().Web)
-		app = app.WithOverride(spec.CallersOverride, slices.Contains(current.Overrides(), spec.CallersOverride))
+		app = keepSetting(app, spec.CallersOverride, current)
 	}
 	before, after := guardFingerprints(restored), guardFingerprints(app)
 	for _, name := range slices.Sorted(maps.Keys(after)) {
@@ -41,6 +41,11 @@ func (c base) keepSecurity(ctx context.Context, restored, current spec.App, with
 		}
 	}
 	return app, kept, nil
+}
+
+// keepSetting gives app a setting of current, which is an override if it is one there.
+func keepSetting(app spec.App, key string, current spec.App) spec.App {
+	return app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides(), key))
 }
 
 // adoptBundledFiles makes secrets of the env files that an older release has among its files, if they are secrets now.
@@ -78,8 +83,7 @@ func keepLogins(app, current spec.App, kept []string) (spec.App, []string) {
 			continue
 		}
 		if slices.ContainsFunc(kept, func(credential string) bool { return strings.HasPrefix(credential, match[1]) }) {
-			key := spec.VariableOverride + name
-			app = app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides(), key))
+			app = keepSetting(app, spec.VariableOverride+name, current)
 			kept = append(kept, name)
 		}
 	}
@@ -92,7 +96,8 @@ func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string,
 	if err != nil {
 		return app, nil, nil //nolint:nilerr // the rollback may be what repairs a secret that does not open
 	}
-	source := spec.App{Env: current.Env, Process: spec.Process{SecretEnv: secrets.ParseEnviron(opened)}}
+	source := current
+	source.Process.SecretEnv = secrets.ParseEnviron(opened)
 	former, _ := c.keys.Secrets(app) // one that does not open is replaced
 	values := secrets.ParseEnviron(former)
 	maps.Copy(values, app.Env)
@@ -112,8 +117,7 @@ func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string,
 		if hadIt && old == value || !hadIt && !isSecret || name == spec.BasicAuthPassword && !app.IsFileServer() {
 			continue
 		}
-		key := spec.VariableOverride + name
-		app = app.WithSetting(key, source).WithOverride(key, slices.Contains(current.Overrides(), key))
+		app = keepSetting(app, spec.VariableOverride+name, source)
 		kept = append(kept, name)
 	}
 	app, kept = keepLogins(app, current, kept)
