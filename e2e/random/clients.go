@@ -17,16 +17,21 @@ import (
 type clientKind string
 
 const (
-	plainHTTP   clientKind = "request"  // HTTP on new connections, with fast and slow responses
-	keepAlive   clientKind = "repeated" // the same with keep-alive, for apps whose clients are asked to disconnect before a worker exits
-	multiplexed clientKind = "http2"    // the same over HTTP/2
-	staticFile  clientKind = "file"     // HTTP for a fixed file
-	sticky      clientKind = "faithful" // HTTP with a sticky-session cookie
-	streams     clientKind = "stream"   // long-lived upgraded connections
-	guarded     clientKind = "guarded"  // HTTP for paths with redirects, header rules or access rules
-	mutualTLS   clientKind = "carded"   // HTTPS with a client certificate
-	proxyProto  clientKind = "header"   // HTTP after a PROXY protocol header
-	datagrams   clientKind = "datagram" // UDP with retries
+	plainHTTP   clientKind = "request"   // HTTP on new connections, with fast and slow responses
+	keepAlive   clientKind = "repeated"  // the same with keep-alive, for apps whose clients are asked to disconnect before a worker exits
+	multiplexed clientKind = "http2"     // the same over HTTP/2
+	staticFile  clientKind = "file"      // HTTP for a fixed file
+	sticky      clientKind = "faithful"  // HTTP with a sticky-session cookie
+	streams     clientKind = "stream"    // long-lived upgraded connections
+	guarded     clientKind = "guarded"   // HTTP for paths with redirects, header rules or access rules
+	mutualTLS   clientKind = "carded"    // HTTPS with a client certificate
+	proxyProto  clientKind = "header"    // HTTP after a PROXY protocol header
+	datagrams   clientKind = "datagram"  // UDP with retries
+	writer      clientKind = "writer"    // PUTs of a register, noted in the ledger
+	reader      clientKind = "reader"    // GETs of a register, noted in the ledger
+	talking     clientKind = "talking"   // WebSockets that may end, but must lose no message
+	silent      clientKind = "silent"    // sends a request, and never reads or answers
+	impatient   clientKind = "impatient" // HTTP that silent clients must not hold up
 )
 
 // clientTimeout exceeds the minute that, by the manual, a connection may wait while an app's only worker is replaced.
@@ -54,11 +59,13 @@ func (l loss) String() string {
 
 // clients runs the clients of all apps and counts their results.
 type clients struct {
-	lab   *lab.Lab
-	addrs map[string]string // by server
-	ctx   context.Context   // canceled to stop all clients
-	stop  context.CancelFunc
-	loops sync.WaitGroup
+	lab    *lab.Lab
+	addrs  map[string]string // by server
+	store  string            // the folder in which workers keep what clients send
+	ledger *ledger
+	ctx    context.Context // canceled to stop all clients
+	stop   context.CancelFunc
+	loops  sync.WaitGroup
 
 	mu       sync.Mutex
 	open     []string            // servers that get new connections
@@ -70,8 +77,8 @@ type clients struct {
 }
 
 // startClients starts clients for every endpoint of every feature. They are idle until setTargets is called.
-func startClients(l *lab.Lab, addrs map[string]string, tlsConfig *tls.Config) *clients {
-	c := &clients{lab: l, addrs: addrs, sent: make(map[clientKind]int)}
+func startClients(l *lab.Lab, addrs map[string]string, store string, tlsConfig *tls.Config) *clients {
+	c := &clients{lab: l, addrs: addrs, store: store, ledger: newLedger(), sent: make(map[clientKind]int)}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	for _, f := range features() {
 		for _, e := range f.endpoints {
@@ -79,6 +86,8 @@ func startClients(l *lab.Lab, addrs map[string]string, tlsConfig *tls.Config) *c
 			case plainHTTP, keepAlive, staticFile, sticky:
 				c.loop(f, e, c.newClient(e.kind != keepAlive), 0)
 				c.loop(f, e, c.newClient(e.kind != keepAlive), slowResponse)
+			case writer, reader, impatient:
+				c.loop(f, e, c.newClient(true), 0)
 			case multiplexed:
 				client := lab.OverHTTP2(c.newClient(false))
 				c.loop(f, e, client, 0)
@@ -116,7 +125,8 @@ type visit struct {
 func (c *clients) loop(f feature, e endpoint, client *http.Client, delay time.Duration) {
 	use := map[clientKind]func(visit) error{plainHTTP: visitHTTP, keepAlive: visitHTTP, multiplexed: visitHTTP, staticFile: visitFile,
 		sticky: visitSticky, mutualTLS: visitHTTP, guarded: visitGuarded, proxyProto: visitProxyProto, streams: visitStream,
-		datagrams: visitUDP}[e.kind]
+		datagrams: visitUDP, writer: visitWriter, reader: visitReader, talking: visitTalking, silent: visitSilently,
+		impatient: visitImpatiently}[e.kind]
 	renewed, sess := time.Now(), &session{}
 	c.loops.Go(func() {
 		if client != nil {

@@ -5,9 +5,10 @@
 // To add a feature, add a row to features in features.go. To add an operation or a fault, add a row to the table in verbs.go, servers.go or
 // faults.go.
 //
-// Concurrency: one goroutine runs the steps; it shares state with the clients' goroutines only in clients.go.
+// Concurrency: one goroutine runs the steps; it shares state with the clients' goroutines only in clients.go and ledger.go.
 //
 // Read step.go (sequences), state.go (the expected state), features.go, addresses.go, card.go, external.go, guarded.go, notes.go,
-// operators.go and several.go (single features), operation.go and the tables that it names, clients.go and visits.go (clients),
-// invariants.go, processes.go and leftovers.go (checks), world.go (one run), attempt.go and shrink.go (reruns).
+// operators.go and several.go (single features), operation.go and the tables that it names, clients.go, visits.go, silent.go and
+// messages.go (clients), invariants.go, ledger.go, processes.go and leftovers.go (checks), world.go (one run), attempt.go and shrink.go
+// (reruns).
 package random

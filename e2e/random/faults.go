@@ -43,7 +43,22 @@ func faults() []operation {
 			time.Sleep(3 * time.Second)
 			return syscall.Kill(pid, syscall.SIGCONT)
 		}, update: noChange, mayLose: anyLoss, outage: true, timeout: failoverTimeout},
+		{name: "stall-server", weight: 2, targets: spareServers, do: stallServer, update: noChange, mayLose: anyLoss, outage: true,
+			timeout: failoverTimeout},
 	}
+}
+
+// stallServer lets a whole server stand still, as in its host's maintenance. Its workers then finish what they had begun. Clients enter
+// elsewhere, or all would soon wait for it and change nothing meanwhile.
+func stallServer(w *world, target string, _ *lab.Node) error {
+	n := w.nodes[target]
+	w.clients.excludeServer(target)
+	n.SignalAll(syscall.SIGSTOP)
+	n.Cut()
+	time.Sleep(3 * time.Second)
+	n.Mend()
+	n.SignalAll(syscall.SIGCONT)
+	return nil
 }
 
 func anyLoss(string, loss) bool { return true }

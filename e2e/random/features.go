@@ -28,10 +28,11 @@ type feature struct {
 
 // endpoint is an address of an app and the kind of client that uses it.
 type endpoint struct {
-	port int
-	host string // site name; "" = none
-	path string
-	kind clientKind
+	port    int
+	host    string // site name; "" = none
+	path    string
+	kind    clientKind
+	headers string // further lines in the request of a silent client
 }
 
 // Settings of the apps. Slow responses take less than drainTimeout, so none may be lost.
@@ -52,7 +53,22 @@ const (
 const firstScript = "assets/first-0a1b2c3d.js"
 
 // features returns the apps under test. An app file key that appears in no row is not tested in combination.
-func features() []feature {
+func features() []feature { return append(kindsOfApps(), handoverApps()...) }
+
+// handoverApps returns the apps whose clients watch how one worker takes over from another.
+func handoverApps() []feature {
+	return []feature{
+		// Round robin sends most requests through a second server, also without load.
+		{name: "ledger", workers: 1, endpoints: append(registerEndpoints(8090), endpoint{port: 8090, kind: talking}),
+			settings: map[string]any{"mode": "port", "listen": 8090, "protocol": "http", "drain_timeout": nil,
+				"balance": map[string]any{"policy": "round_robin"}}},
+		// It stops first, and has the drain time of an app to which meshnode itself has given one worker.
+		{name: "chat", workers: 1, singleton: true, endpoints: append(silentEndpoints(8091), endpoint{port: 8091, kind: talking}),
+			settings: map[string]any{"mode": "port", "listen": 8091, "protocol": "http", "drain_timeout": "30s"}},
+	}
+}
+
+func kindsOfApps() []feature {
 	return []feature{
 		{name: "web", workers: 1,
 			endpoints: []endpoint{{port: 3001, kind: plainHTTP}, {port: 3001, kind: keepAlive}, {port: 3001, kind: streams}},
@@ -63,8 +79,9 @@ func features() []feature {
 				{port: 80, host: "shop.test", kind: streams}},
 			settings: map[string]any{"script": "./witness.js", "exec_mode": "cluster", "hosts": []string{"shop.test"}, "tls": "off", "sticky": "cookie", "access_log": true, "compress": true,
 				"rate_limit": "10000/s", "max_body": "1M"}, env: map[string]string{"AT": "3002"}},
-		{name: "api", workers: 2, endpoints: []endpoint{{port: 80, host: "shop.test", path: "/api", kind: plainHTTP},
-			{port: 80, host: "shop.test", path: "/api", kind: guarded}, {port: 8080, kind: keepAlive}},
+		{name: "api", workers: 2, endpoints: append(silentEndpoints(8080), endpoint{port: 8080, kind: keepAlive},
+			endpoint{port: 80, host: "shop.test", path: "/api", kind: plainHTTP},
+			endpoint{port: 80, host: "shop.test", path: "/api", kind: guarded}),
 			settings: map[string]any{"mode": "port", "listen": 8080, "hosts": []string{"shop.test"}, "paths": []string{"/api"}, "tls": "off", "protocol": "http",
 				"headers": map[string]any{markHeader: "yes"}, "request_headers": map[string]any{"X-Tenant": "eu"},
 				"redirects": map[string]any{"/api/old/*": "/api/*"}, "strip_path": true,
@@ -142,7 +159,7 @@ func (f feature) publish(w *world, command string, a app, via *lab.Node, flags .
 
 // appEntry returns the app's entry in an app file.
 func (f feature) appEntry(w *world, a app) map[string]any {
-	env := map[string]string{"VERSION": a.version}
+	env := map[string]string{"VERSION": a.version, "STORE": w.storeDir()}
 	entry := map[string]any{"name": f.name, "script": "./witness", "instances": a.workers, "env": env,
 		"secret_env": map[string]string{"SECRET": secret}, "drain_timeout": drainTimeout.String(), "kill_timeout": killTimeout.String()}
 	maps.Copy(env, f.env)

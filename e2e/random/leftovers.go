@@ -15,7 +15,7 @@ import (
 func (w *world) finish() error {
 	w.clients.close()
 	w.t.Logf("answers: %v; clients with a cookie came to another worker %d times", w.clients.sent, w.clients.moved)
-	if err := w.checkLosses(); err != nil {
+	if err := errors.Join(w.checkLosses(), w.clients.ledger.check()); err != nil {
 		return err
 	}
 	if w.want.release%2 == 0 {

@@ -104,7 +104,7 @@ func (w *world) checkFailuresAreNamed(s api.Status) error {
 	for name, a := range w.want.apps {
 		fails := !a.stopped && !slices.Contains(w.want.serving(), name) || w.clients.hasFailedFor(name, maxSilence)
 		if fails && !slices.ContainsFunc(s.Warnings, func(f api.Warning) bool { return f.App == name && f.Severity != api.SeverityNote }) {
-			return fmt.Errorf("%s fails, and no finding names it", name)
+			return fmt.Errorf("%s fails, and no finding names it%s", name, w.clients.describeLastLoss(name))
 		}
 	}
 	return nil
@@ -121,4 +121,15 @@ func (c *clients) hasFailedFor(app string, span time.Duration) bool {
 		}
 	}
 	return true
+}
+
+func (c *clients) describeLastLoss(app string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range slices.Backward(c.lost) {
+		if l.app == app {
+			return "; the last loss: " + l.String()
+		}
+	}
+	return ""
 }

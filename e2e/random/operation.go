@@ -19,7 +19,7 @@ type operation struct {
 	mayLose    func(target string, lost loss) bool                // losses that the manual allows; nil = none
 	outage     bool                                               // a server is away for a while, so workers may move
 	waits      bool                                               // the command waits, so a fault can interrupt it
-	interrupts bool                                               // a fault that can interrupt a command; changes no state
+	interrupts bool                                               // it can happen during a command; changes no state
 	timeout    time.Duration                                      // to reach the expected state; 0 = the command waits for it
 }
 

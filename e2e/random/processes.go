@@ -45,7 +45,8 @@ const lingerTimeout = connLifetime + 37*time.Second
 func (w *world) isPreviousBinary(name string, pid int) bool {
 	return strings.Contains(commandLine(pid), " -data-dir "+w.nodes[name].Dir+" ") &&
 		slices.ContainsFunc(w.history, func(d stepRecord) bool {
-			return d.Do == "upgrade" && d.On == name && time.Since(d.begun) < lingerTimeout
+			isUpgrade := d.Do == "upgrade" && d.On == name || d.Fault == "upgrade" && d.At == name
+			return isUpgrade && time.Since(d.begun) < lingerTimeout
 		})
 }
 

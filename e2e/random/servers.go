@@ -19,7 +19,7 @@ func serverOperations() []operation {
 	return []operation{
 		{name: "upgrade", weight: 4, targets: (*state).up, do: func(w *world, target string, _ *lab.Node) error {
 			return w.runCLI(w.nodes[target], "upgrade", w.binary)
-		}, update: noChange, timeout: rejoinTimeout},
+		}, update: noChange, interrupts: true, timeout: rejoinTimeout},
 		{name: "restart-server", weight: 2, targets: spareServers, do: restartServer, update: noChange, mayLose: shutdownLoss, outage: true,
 			timeout: rejoinTimeout},
 		{name: "stop-server", weight: 2, targets: spareServers, do: func(w *world, target string, _ *lab.Node) error {

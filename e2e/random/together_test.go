@@ -3,6 +3,7 @@ package random_test
 import (
 	"flag"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 // Sequence lengths, in steps.
 const (
-	shortSequence = 10
+	shortSequence = 9
 	longSequence  = 40
 )
 
@@ -51,6 +52,7 @@ func TestFeaturesTogether(t *testing.T) {
 	default:
 		projects := []random.Step{{Do: "start-temporary", On: "h5", By: "h1"}, {Do: "deploy-project-broken", On: "shipped", By: "h2"},
 			{Do: "deploy-project", On: "shipped", By: "h3"}, {Do: "stop-temporary", On: "h5", By: "h1"}}
-		random.Check(t, append(projects, random.Draw(1, shortSequence)...), 0)
+		handovers := []random.Step{{Do: "reload", On: "chat", By: "h1", Fault: "upgrade", At: "h2"}}
+		random.Check(t, slices.Concat(projects, handovers, random.Draw(1, shortSequence)), 0)
 	}
 }

@@ -3,6 +3,7 @@ package random
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -128,10 +129,12 @@ func visitFile(v visit) error {
 }
 
 // get requests a path below the endpoint's path and returns the body.
-func (v visit) get(path string) ([]byte, error) {
+func (v visit) get(path string) ([]byte, error) { return v.send(http.MethodGet, path, "") }
+
+func (v visit) send(method, path, body string) ([]byte, error) {
 	ctx := httptrace.WithClientTrace(context.Background(),
 		&httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { v.markSent() }})
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.scheme()+v.addr()+v.to.path+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, v.scheme()+v.addr()+v.to.path+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -157,34 +160,51 @@ func (v visit) get(path string) ([]byte, error) {
 	return raw, nil
 }
 
-// visitStream upgrades a connection and checks repeatedly that it still echoes.
-func visitStream(v visit) error {
+// dialAndAsk sends a GET with further header lines on a new connection.
+func (v visit) dialAndAsk(path, headers string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	c, err := v.clients.lab.DialContext(ctx, "tcp", v.addr())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(clientTimeout))
-	host := v.to.host
-	if host == "" {
-		host = v.addr()
-	}
-	_, err = fmt.Fprintf(c, "GET %s/ HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n", v.to.path, host)
+	_, err = fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", path, cmp.Or(v.to.host, v.addr()), headers)
 	v.markSent()
 	if err != nil {
-		return err
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// openWebSocket returns an upgraded connection, and the reader for it.
+func (v visit) openWebSocket(path string) (net.Conn, *bufio.Reader, error) {
+	c, err := v.dialAndAsk(v.to.path+path, upgradeHeaders)
+	if err != nil {
+		return nil, nil, err
 	}
 	r := bufio.NewReader(c)
 	res, err := http.ReadResponse(r, nil)
 	if err != nil {
-		return err
+		c.Close()
+		return nil, nil, err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("status %d", res.StatusCode)
+		c.Close()
+		return nil, nil, fmt.Errorf("status %d", res.StatusCode)
 	}
+	return c, r, nil
+}
+
+// visitStream upgrades a connection and checks repeatedly that it still echoes.
+func visitStream(v visit) error {
+	c, r, err := v.openWebSocket("/")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
 	for begun, i := time.Now(), 0; time.Since(begun) < connLifetime && v.clients.ctx.Err() == nil; i++ {
 		text := fmt.Sprintf("%d\n", i)
 		if _, err := io.WriteString(c, text); err != nil {

@@ -75,9 +75,12 @@ func newWorld(t testing.TB) *world {
 			addrs[h.Name] = h.IP
 		}
 	}
-	w.clients = startClients(w.lab, addrs, newMutualTLS(t, w.dir, "vault.test"))
+	w.clients = startClients(w.lab, addrs, w.storeDir(), newMutualTLS(t, w.dir, "vault.test"))
 	return w
 }
+
+// storeDir is the folder that stands in for the apps' database.
+func (w *world) storeDir() string { return filepath.Join(w.dir, "store") }
 
 // installApps puts the apps' programs and files into w.dir.
 func (w *world) installApps() {
@@ -88,10 +91,14 @@ func (w *world) installApps() {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	shipped := filepath.Join(w.dir, "shipped")
 	for _, c := range []*exec.Cmd{build, exec.Command("cp", lab.Binary(w.t), w.binary), exec.Command("cp", lab.App(w.t, "witness.js"), w.dir),
-		exec.Command("mkdir", "-p", filepath.Join(shipped, "data"), filepath.Join(w.dir, "pages")), exec.Command("cp", program, shipped)} {
+		exec.Command("mkdir", "-p", filepath.Join(shipped, "data"), filepath.Join(w.dir, "pages"), w.storeDir()),
+		exec.Command("cp", program, shipped)} {
 		if out, err := c.CombinedOutput(); err != nil {
 			w.t.Fatalf("%s: %v: %s", c, err, out)
 		}
+	}
+	if err := os.Chmod(w.storeDir(), 0o777); err != nil { // each project has its own user
+		w.t.Fatal(err)
 	}
 	for name, text := range map[string]string{watchedFile: "", "pages/hello.txt": helloText, "pages/index.html": "home"} {
 		if err := os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o644); err != nil {
@@ -175,7 +182,7 @@ func (w *world) runStep(s Step) error {
 	}
 	w.clients.setTargets(w.want)
 	time.Sleep(stepPause)
-	return w.checkLosses()
+	return errors.Join(w.checkLosses(), w.clients.ledger.check())
 }
 
 // injectFault triggers the step's fault, if any, in the background.

@@ -93,10 +93,17 @@ func identity(version string) []byte {
 	return append(raw, '\n')
 }
 
-func newHandler(version string) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+func newHandler(version string) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /registers/", readRegister)
+	mux.HandleFunc("PUT /registers/", writeRegister)
+	mux.HandleFunc("/messages/", onWebSocket(countMessages))
+	mux.HandleFunc("/flood", onWebSocket(floodMessages))
+	mux.HandleFunc("/events", floodEvents)
+	mux.HandleFunc("/poll", awaitNews)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != "" {
-			echo(w)
+			onWebSocket(echo)(w, r)
 			return
 		}
 		_, _ = w.Write(identity(version))
@@ -104,19 +111,8 @@ func newHandler(version string) http.HandlerFunc {
 		ms, _ := strconv.Atoi(r.URL.Query().Get("ms"))
 		time.Sleep(time.Duration(ms) * time.Millisecond)
 		_, _ = io.WriteString(w, "end\n")
-	}
-}
-
-// echo upgrades the connection and sends back everything it receives.
-func echo(w http.ResponseWriter) {
-	c, rest, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		return
-	}
-	defer c.Close()
-	if _, err := io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n"); err == nil {
-		_, _ = io.Copy(c, rest)
-	}
+	})
+	return mux
 }
 
 // serveUDP replies to each datagram with its text and the worker's identity.
