@@ -49,7 +49,7 @@ func workerOptions(c *appConfig) []Option {
 func stopOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "kill_timeout", Flags: "kill-timeout k", Policy: Ignored,
-			Usage: "`time` how long a worker may take to exit before it is killed (default 10s)",
+			Usage: "`time` how long a worker may take to exit before it is killed (default 10s; 30s if it has no port)",
 			set:   bindSeconds(&c.app.Timeouts.Kill)},
 		{Keys: "shutdown_with_message", Flags: "shutdown-with-message", Policy: Ignored,
 			Usage: "send a Node.js worker the message 'shutdown' instead of the stop signal",

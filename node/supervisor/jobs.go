@@ -39,6 +39,6 @@ func enforceTimeout(p *workerProcess, dead <-chan struct{}) {
 		}
 		p.updateRecord(func(r *workerRecord) { r.TimedOut = true })
 		p.remark("meshnode: stopped: it takes longer than its timeout of " + p.spec.Restart.Timeout.String())
-		p.sup.stopProcess(p, p.spec.Times.Kill)
+		p.sup.stopProcess(p, p.findKillTimeout())
 	})
 }

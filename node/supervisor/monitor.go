@@ -104,6 +104,9 @@ func (m *monitor) evaluateWorkers(now time.Time) (all []policy.Candidate) {
 				}
 				routeByVerdict(p, v)
 			}
+			if v.Replace != "" && p.spareInspected(now) {
+				v.Replace, v.IsUrgent = "", false
+			}
 			if v.Replace = cmp.Or(v.Replace, m.checkMemory(p, now)); p.Channel != nil {
 				_ = p.Channel.Ping() // a full channel counts as no response
 				if usesModePort && !p.startup.askedForPort.Load() {

@@ -22,7 +22,7 @@ func (s *Supervisor) retire(sl *slot, p *workerProcess, served bool) {
 		return
 	}
 	s.wg.Go(func() { sl.report(p, drainedEvent{p.ID}) }) // the slot may be waiting for its disk
-	limit := p.spec.Times.Kill
+	limit := p.findKillTimeout()
 	if p.retired.drain == drainNever {
 		limit = min(limit, abruptLimit)
 	}
@@ -54,10 +54,7 @@ func (s *Supervisor) stopProcess(p *workerProcess, limit time.Duration) {
 	case <-s.hurry:
 		p.process.Kill()
 	case <-time.After(limit):
-		p.slot.log.Warn("worker did not end in time, killed", "dur", p.spec.Times.Kill)
-		p.remark("meshnode: killed: it was told to stop, and did not end in time; see stop_signal and kill_timeout")
-		s.meter.count(metricKilled, 1)
-		p.process.Kill()
+		p.killLate(limit)
 	}
 }
 

@@ -228,6 +228,7 @@ type ExitCause struct {
 	Failed   bool   // Failed: nobody told it to end, and it had not done its work.
 	Finished bool   // Finished: it has done its work, as a job does.
 	Replaced string // Replaced is why the supervisor has replaced it by one of the same release.
+	Killed   string // Killed is why it was killed after it had been told to end.
 }
 
 // Drainer tells when a worker may stop without losing a client.

@@ -282,7 +282,7 @@ func (s *Supervisor) StopApps(match func(app string) bool) (ended bool) {
 	for _, sl := range slots {
 		sl.tell(stopCommand{})
 		for p := range sl.alive.Range {
-			longest = max(longest, p.(*workerProcess).spec.Times.Kill)
+			longest = max(longest, p.(*workerProcess).findKillTimeout())
 		}
 	}
 	limit := time.NewTimer(DrainLimit + longest + killGrace)

@@ -73,7 +73,7 @@ func (p *workerProcess) restartInModePort(main nodeipc.Unsupported) {
 	}
 	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
 	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
-	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.spec.Times.Kill) })
+	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.findKillTimeout()) })
 }
 
 // applyPortMove changes a spec to mode port if an earlier worker of its release has asked for that.

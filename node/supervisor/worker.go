@@ -35,6 +35,9 @@ type workerProcess struct {
 	health  policy.Health
 	hang    policy.Hang
 
+	reprieve   policy.Reprieve
+	killReason atomic.Pointer[string] // set if it did not stop in time
+
 	servingProcess servingProcess
 
 	rec   atomic.Pointer[workerRecord] // state saved for the next node process
@@ -211,7 +214,7 @@ func (p *workerProcess) serveIPC(dead <-chan struct{}) {
 	}
 	s.sup.meter.count(metricSkipped, p.Channel.Skipped())
 	p.removeFromRouting()
-	t := time.NewTimer(p.spec.Times.Drain + p.spec.Times.Kill)
+	t := time.NewTimer(p.spec.Times.Drain + p.findKillTimeout())
 	defer t.Stop()
 	select {
 	case <-dead:

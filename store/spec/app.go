@@ -62,7 +62,17 @@ const (
 	DefaultAloneDrainSeconds = 5
 	DefaultKillSeconds       = 10
 	DefaultWatchSeconds      = 1
+	// DefaultQueueKillSeconds is for a worker without clients, such as that of a queue. It is never stored.
+	DefaultQueueKillSeconds = 30
 )
+
+// ChooseKillSeconds returns how long a worker has to stop. Apps are stored with their defaults, so DefaultKillSeconds means "not set".
+func ChooseKillSeconds(stored float64, hasClients bool) float64 {
+	if stored == DefaultKillSeconds && !hasClients {
+		return DefaultQueueKillSeconds
+	}
+	return stored
+}
 
 // App is a named workload as the operator wants it. Name, Command and Dir have no default.
 type App struct {

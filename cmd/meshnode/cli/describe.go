@@ -228,8 +228,9 @@ func specTable(d api.Description) string {
 	}
 	row("waits for ready", yesNo(a.WaitReady))
 	row("replaced", string(a.Order.Lasting()))
+	kill := spec.ChooseKillSeconds(a.Timeouts.Kill, len(a.Listen)+len(a.Learned) > 0 || a.Web.IsSite() || a.Web.IsHTTP())
 	row("time limits", fmt.Sprintf("listen %s, drain %s, kill %s",
-		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.Timeouts.Drain), layout.HumanSeconds(a.Timeouts.Kill)))
+		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.Timeouts.Drain), layout.HumanSeconds(kill)))
 	if a.Namespace != "" {
 		row("namespace", a.Namespace)
 	}

@@ -29,3 +29,16 @@ func ListWritableFiles(pid int) (files []OpenFile) {
 	}
 	return files
 }
+
+// ListOpenPaths returns the files that processes hold open in any mode.
+func ListOpenPaths(pids []int) (paths []string) {
+	for _, pid := range pids {
+		links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+		for _, link := range links {
+			if path := Link(link); filepath.IsAbs(path) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}

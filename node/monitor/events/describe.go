@@ -166,17 +166,22 @@ func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	return e
 }
 
-// DescribeExit returns the event for a worker's exit. Text is empty if an operator stopped the worker.
+// DescribeExit returns the event for a worker's exit. Text is empty if an operator stopped the worker, and it ended in time.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)
 	switch {
 	case x.Cause.Replaced != "":
 		e.Code, e.Text = api.EventReplaced, worker+" was replaced: "+x.Cause.Replaced
+		if x.Cause.Killed != "" {
+			e.Text += "; it was killed: " + x.Cause.Killed
+		}
 	case x.Cause.Finished:
 		e.Kind, e.Severity = "job", ""
 		e.Text = worker + " has run: " + x.Reason
 	case x.Cause.Failed:
 		e.Text = worker + " has failed: " + x.Reason
+	case x.Cause.Killed != "":
+		e.Text = worker + " was killed: " + x.Cause.Killed
 	}
 	return e
 }

@@ -105,6 +105,13 @@ func TestCrashesLeaveTheReasonOfAReplacement(t *testing.T) {
 	}
 }
 
+func TestKilledWorkerIsAnEvent(t *testing.T) {
+	x := supervisor.Exit{Worker: supervisor.Worker{App: "queue"}, Cause: supervisor.ExitCause{Killed: "it did not end in time"}}
+	if e := DescribeExit(x, "a"); e.Text != "queue/0 on a was killed: it did not end in time" || e.Severity != api.SeverityWarning {
+		t.Errorf("%+v", e)
+	}
+}
+
 func TestStoredEventsGetTheFieldsThatTheyLack(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "events")
 	stored := `{"id":"1","kind":"worker","app":"x","text":"x/0 was replaced: it hangs"}

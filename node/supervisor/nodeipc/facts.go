@@ -10,9 +10,10 @@ type Facts struct {
 	Packages        []string  `json:"packages"` // the loaded CommonJS ones
 	IsCommonJS      bool      `json:"complete"` // it has loaded no ES module, so Packages is complete
 	TakesWebSockets bool      `json:"websockets"`
-	HasBroker       bool      `json:"broker"` // it has reached Redis or NATS
-	SpeaksHTTP      bool      `json:"http"`   // all its servers speak plain HTTP/1
-	At              time.Time `json:"-"`      // zero without a report
+	HasBroker       bool      `json:"broker"`    // it has reached Redis or NATS
+	SpeaksHTTP      bool      `json:"http"`      // all its servers speak plain HTTP/1
+	DebugPort       uint16    `json:"debugPort"` // where its inspector listens once it is open
+	At              time.Time `json:"-"`         // zero without a report
 }
 
 // isLookDue picks the pings, one a second, that ask for facts. Listing the modules of a large app blocks it for a few milliseconds.
@@ -33,7 +34,8 @@ func (f *Family) Facts() (sum Facts) {
 		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages),
 			IsCommonJS:      facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
 			SpeaksHTTP:      facts.SpeaksHTTP && (sum.SpeaksHTTP || sum.At.IsZero()),
-			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker, At: facts.At}
+			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker,
+			DebugPort: facts.DebugPort, At: facts.At}
 	}
 	return sum
 }

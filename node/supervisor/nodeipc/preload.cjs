@@ -3,7 +3,7 @@
 //  - the started process has Node's own channel: it reports how busy it is, and gets its connections there (worker.cjs, program.cjs);
 //  - any other that listens asks for its connections over a socket of its own (link.cjs);
 //  - all of them answer "ping", have their clients leave when they are told so, and see the addresses of clients that came by another
-//    server (hear.cjs, leave.cjs).
+//    server (hear.cjs, leave.cjs), and show when they take a heap snapshot (snapshot.cjs).
 // On a Node.js that lacks one of the private names which these need, only fallback.cjs runs.
 const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_PORT_MOVE, PORT } = process.env;
 delete process.env.MESHNODE_CHANNEL; // who is started by this process has no such channel
@@ -18,6 +18,7 @@ function loadParts() {
     if (MESHNODE_IPC) require('./preload/fallback.cjs').reportListen(missing);
     return;
   }
+  require('./preload/snapshot.cjs');
   if (MESHNODE_CHANNEL === '1' && process.channel) require('./preload/worker.cjs');
   if (MESHNODE_IPC) require('./preload/link.cjs');
   if (MESHNODE_CHANNEL === 'program' && process.channel) require('./preload/program.cjs');

@@ -5,5 +5,5 @@
 //
 // Errors: only WatchFiles can fail.
 //
-// Read readiness.go, then queue.go, and the policies memory.go, hang.go, health.go, schedule.go and files.go.
+// Read readiness.go, then queue.go, and the policies memory.go, hang.go, reprieve.go, health.go, schedule.go and files.go.
 package policy

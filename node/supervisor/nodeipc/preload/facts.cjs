@@ -58,6 +58,7 @@ function collect() {
       packages: listPackages(),
       complete: main !== undefined && !main.includes('/node_modules/') && !hasImported(), // a launcher may load the app in its own way
       websockets: [...servers].some((server) => server.listenerCount('upgrade') > 0),
+      debugPort: process.debugPort,
       broker: hasBroker(),
       http: servers.size > 0 && [...servers].every(isPlainHTTP),
     };
