@@ -73,9 +73,10 @@ var confinedImports = []confined{
 	{[]string{"plugin", "embed"}, []string{"node/supervisor/nodeipc", "cmd/meshnode/dashboard"}, false,
 		"the preload script and the page are the only embedded files"},
 	{[]string{"testing..."}, []string{"e2e/...", "node/host/waittest"}, true, "no test code in the binary"},
-	{[]string{"github.com/google/go-cmp...", "go.uber.org/goleak", "github.com/anishathalye/porcupine", module + "/mesh/meshtest",
+	{[]string{"github.com/google/go-cmp...", "go.uber.org/goleak", module + "/mesh/meshtest",
 		module + "/node/cluster/clustertest", module + "/node/host/waittest", module + "/node/api/apitest",
 		module + "/balancer/proxy/web/http1/vectors"}, nil, true, "it is for tests"},
+	{[]string{"github.com/anishathalye/porcupine"}, []string{"e2e/random"}, true, "it is for tests"},
 	{[]string{"math/rand"}, nil, true, "math/rand/v2 took its place"},
 	{[]string{"io/ioutil"}, nil, false, "os and io took its place"},
 }

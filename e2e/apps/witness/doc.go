@@ -6,4 +6,6 @@
 // Concurrency: as in net/http; requests share nothing.
 //
 // Errors: it exits with code 1 if a file or socket cannot be opened.
+//
+// Read main.go, then store.go (registers) and streams.go.
 package main
