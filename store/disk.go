@@ -16,6 +16,8 @@ const (
 	slowTold = time.Minute
 	// handOverRest is the least time between two hand-overs for that: where all disks are slow, the leadership does not go round.
 	handOverRest = time.Minute
+	// retryRest is the least time after a hand-over that has failed. Each try holds changes up for as long as two elections.
+	retryRest = 5 * time.Second
 )
 
 // disk watches how long writes of the log take.
@@ -26,7 +28,7 @@ type disk struct {
 	slow   int           // slow writes in a row (count)
 	last   time.Duration // the last of them
 	at     time.Time     // when that was done
-	handed time.Time     // when the leadership was last given away for it
+	rested time.Time     // when the next hand-over may begin
 }
 
 func newDisk() *disk { return &disk{wake: make(chan struct{}, 1)} }
@@ -59,15 +61,17 @@ func (d *disk) slowness() time.Duration {
 	return d.last
 }
 
-// due reports whether the leadership should be given away now, and takes note of that.
-func (d *disk) due(now time.Time) bool {
+// isDue reports whether the leadership should be given away now.
+func (d *disk) isDue() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.slow < slowWrites || !d.handed.IsZero() && now.Sub(d.handed) < handOverRest {
-		return false
-	}
-	d.handed = now
-	return true
+	return d.slow >= slowWrites && !time.Now().Before(d.rested)
+}
+
+func (d *disk) rest(span time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rested = time.Now().Add(span)
 }
 
 // watch is a leader's task: it gives the leadership away when the disk is slow.
@@ -78,11 +82,13 @@ func (d *disk) watch(ctx context.Context, s *Store) {
 			return
 		case <-d.wake:
 		}
-		if !d.due(time.Now()) {
+		if !d.isDue() {
 			continue
 		}
 		s.logger.Warn("the disk is slow, handing the leadership over", "dur", d.slowness())
+		d.rest(handOverRest)
 		if err := s.TransferLeadership(); err != nil {
+			d.rest(retryRest)
 			s.logger.Warn("cannot hand over the leadership", "err", err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A leader whose disk is slow, twice in a row, gives the leadership away, but not again at once. One slow write alone is nothing.
@@ -63,5 +65,42 @@ func TestSlowDiskIsForgotten(t *testing.T) {
 		if got := d.slowness(); got != 2*time.Second {
 			t.Errorf("after one more: %v", got)
 		}
+	})
+}
+
+func TestSlowLeaderKnowsThatItHasHandedOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3)
+		first := c.leader()
+		first.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+			if o.Data == raft.Follower {
+				time.Sleep(3 * time.Second) // in Raft's main loop, like the write of the new term that follows
+			}
+			return false
+		}))
+		if err := first.TransferLeadership(); err != nil {
+			t.Error(err)
+		}
+		if c.leader() == first {
+			t.Error("it still leads")
+		}
+	})
+}
+
+func TestFailedHandOverIsRepeatedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 1)
+		first := c.leader()
+		first.disk.wrote(3 * time.Second)
+		first.disk.wrote(3 * time.Second)
+		synctest.Wait() // nobody can take over
+		c.open(c.options("s2", ""))
+		if err := first.AddServer(t.Context(), Server{ID: "s2", Addr: addrOf("s2"), Voter: true}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(retryRest)
+		first.disk.wrote(3 * time.Second)
+		first.disk.wrote(3 * time.Second)
+		c.until("another one leads", func() bool { return first.Status().State != "leader" })
 	})
 }

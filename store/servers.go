@@ -74,7 +74,8 @@ func (s *Store) TransferLeadership() error {
 		return err
 	}
 	defer done()
-	if err := s.raft.LeadershipTransfer().Error(); err != nil {
+	// A leader that steps down first writes the new term. If that takes a second, Raft reports a timeout although it has succeeded.
+	if err := s.raft.LeadershipTransfer().Error(); err != nil && s.raft.State() != raft.Follower {
 		return fmt.Errorf("transfer leadership: %w", s.translate(err))
 	}
 	return nil
