@@ -45,11 +45,11 @@ func (d *dbCommand) openDump(ctx context.Context) (dump io.Reader, closeFile fun
 		dump, closeFile = file, file.Close
 	}
 	in := bufio.NewReader(dump)
-	magic, _ := in.Peek(len("REDIS"))
+	magic, _ := in.Peek(len("VALKEY"))
 	if len(magic) == 0 {
 		return nil, closeFile, fmt.Errorf("%s is empty, or no file; give what pg_dump -Fc or redis-cli --rdb writes", d.arg)
 	}
-	if string(magic) == "REDIS" || strings.HasSuffix(d.arg, ".rdb.gz") {
+	if strings.HasPrefix(string(magic), "REDIS") || string(magic) == "VALKEY" || strings.HasSuffix(d.arg, ".rdb.gz") {
 		d.request.Engine = cmp.Or(d.request.Engine, spec.Redis)
 	}
 	d.request.Engine = cmp.Or(d.request.Engine, spec.Postgres)

@@ -64,7 +64,8 @@ func (p postgresDatabase) load(ctx context.Context, database string, load Load) 
 }
 
 func isOtherFormat(magic string) bool {
-	for _, start := range []string{"REDIS", "SQLite format", "-- MySQL", "-- MariaDB", "PK\x03", "BZh", "\xfd7zXZ", "\x28\xb5\x2f\xfd"} {
+	for _, start := range []string{"REDIS", "VALKEY", "SQLite format", "-- MySQL", "-- MariaDB", "PK\x03", "BZh",
+		"\xfd7zXZ", "\x28\xb5\x2f\xfd"} {
 		if strings.HasPrefix(magic, start) {
 			return true
 		}

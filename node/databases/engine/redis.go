@@ -98,6 +98,9 @@ func (r redisDatabase) Try(ctx context.Context, load Load) error {
 // serveDump calls use once a scratch instance has loaded the dump, and verified its checksum.
 func (r redisDatabase) serveDump(ctx context.Context, dump io.Reader, use func(ctx context.Context, port int) error) error {
 	dump, magic, err := unpack(dump)
+	if strings.HasPrefix(magic, "VALKEY") {
+		return errors.New("this dump has the format of Valkey 9, which Redis cannot load; give the file that valkey-cli --rdb writes")
+	}
 	if !strings.HasPrefix(magic, "REDIS") {
 		return cmp.Or(err, errors.New("this is not a dump of Redis; give an RDB file, as redis-cli --rdb writes it"))
 	}

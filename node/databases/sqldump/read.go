@@ -12,9 +12,11 @@ import (
 const name = `(?:[\pL\w$]+|(?:"[^"]*")+)`
 
 var (
-	// These say nothing about the data. PostgreSQL 17 has added transaction_timeout.
+	// These say nothing about the data. PostgreSQL 17 has added transaction_timeout, and 18 the statistics, which a load
+	// collects anew.
 	ignored = regexp.MustCompile(`^(?:(?:CREATE|DROP|COMMENT ON) DATABASE |(?:RE)?SET SESSION AUTHORIZATION|COMMENT ON EXTENSION |` +
-		`(?:CREATE|COMMENT ON) SCHEMA "?public"?[ ;]|SET (?:transaction_timeout|default_tablespace) |\\(?:un)?restrict |\\encoding )`)
+		`(?:CREATE|COMMENT ON) SCHEMA "?public"?[ ;]|SET (?:transaction_timeout|default_tablespace) |\\(?:un)?restrict |\\encoding |` +
+		`SELECT \* FROM pg_catalog\.pg_restore_(?:relation|attribute|extended)_stats\()`)
 	// With these, the owner could not build an index whose function names no schema, nor a view of a table with forced row security.
 	tooStrict = regexp.MustCompile(`^(?:SET row_security = off|SELECT pg_catalog.set_config\('search_path', '', false\));$`)
 	cleanUp   = regexp.MustCompile(`^(?:DROP |ALTER .* DROP |CREATE OR REPLACE VIEW |SELECT pg_catalog.lo_unlink|UPDATE pg_catalog)`)

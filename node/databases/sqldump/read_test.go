@@ -66,3 +66,20 @@ func TestUnusableDumps(t *testing.T) {
 		}
 	}
 }
+
+func TestStatisticsOfPostgreSQL18AreLeftOut(t *testing.T) {
+	const table = "CREATE TABLE t (a text);"
+	got, err := collect(head + table + `
+SELECT * FROM pg_catalog.pg_restore_relation_stats(
+	'version', '180006'::integer,
+	'relname', 't'
+);
+SELECT * FROM pg_catalog.pg_restore_attribute_stats(
+	'most_common_vals', '{"a;
+);"}'::text
+);
+` + foot)
+	if err != nil || !slices.Equal(got, []string{table}) {
+		t.Errorf("%q, %v", got, err)
+	}
+}
