@@ -85,6 +85,10 @@ func TestLockFileDecidesTheManagersVersion(t *testing.T) {
 		{"yarn.lock", "__metadata:\n  version: 8\n", `"scripts": {"//": []}`, "@yarnpkg/cli-dist@4.13"},
 		{"yarn.lock", "__metadata:\n  version: 6\n", "", "@yarnpkg/cli-dist@3"},
 		{"package-lock.json", "{}", `"devEngines": {"packageManager": {"name": "npm", "version": "^9"}}`, "npm@^9"},
+		{"package-lock.json", "{}", "", ""}, {"npm-shrinkwrap.json", "{}", "", "npm@11"}, {"none", "", "", "npm@11"},
+		{"package-lock.json", `{"hasInstallScript": true}`, "", "npm@11"}, {"package-lock.json", `{"resolved": "git+ssh:"}`, "", "npm@11"},
+		{"package-lock.json", `{"hasInstallScript": true}`, `"allowScripts": {}`, ""},
+		{"package-lock.json", `{"hasInstallScript": true}`, `"packageManager": "npm@12.2.3"`, ""},
 		{"none", "", `"devEngines": {"packageManager": {"name": "pnpm"}}`, "pnpm@10"},
 	} {
 		m := chooseManager(writeFiles(t, t.TempDir(), map[string]string{tt.file: tt.lock, manifestName: "{" + tt.keys + "}"}))

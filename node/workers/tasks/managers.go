@@ -51,6 +51,8 @@ func listLockFormats() []lockFormat {
 
 var (
 	pinnedManagerRE = regexp.MustCompile(`^(npm|pnpm|yarn|bun)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
+	npm12SettingRE  = regexp.MustCompile(`(?m)^\s*(allow-(git|remote|scripts)|strict-allow-scripts|dangerously-allow-all-scripts)\b`)
+	npm12ObstacleRE = regexp.MustCompile(`"hasInstallScript":\s*true|"resolved":\s*"git[+:]`)
 	classicYarnRE   = regexp.MustCompile(`^\D*1\b`)
 	pnpm11RE        = regexp.MustCompile(`^pnpm@[~^=v]*11\b|^pnpm@.*< *12[.0]*$`)
 )
@@ -91,6 +93,9 @@ func chooseManager(dir string) pkgManager {
 		return f.name == name && regexp.MustCompile("(?m)"+f.pattern).Match(text)
 	})]
 	m, version := pkgManager{name: name, accepts: format.accepts}, format.version
+	if name == "npm" && predatesNPM12(dir, keys, lock) {
+		m.accepts, version = "<12", "11"
+	}
 	wanted := keys.DevEngines.FindRange("packageManager", name)
 	if name == "pnpm" { // the others install in spite of engines
 		wanted = cmp.Or(wanted, keys.Engines[name])
@@ -113,6 +118,19 @@ func chooseManager(dir string) pkgManager {
 		m.pkg = name + "@" + version
 	}
 	return m
+}
+
+// predatesNPM12 reports whether npm 12 would install a project wrongly or not at all. It skips the install scripts of dependencies unless
+// they are allowed, refuses those from git, and ignores npm-shrinkwrap.json. A project that has chosen these rules keeps them.
+func predatesNPM12(dir string, keys manifest, lock []byte) bool {
+	declared, pin := keys.findDeclaredManager()
+	switch {
+	case keys.AllowScripts != nil || npm12SettingRE.Match(readInput(filepath.Join(dir, ".npmrc"))):
+		return false
+	case declared == "npm" && pin != "":
+		return versions.Satisfies(pin, "<12")
+	}
+	return lock == nil || npm12ObstacleRE.Match(lock) || pathExists(filepath.Join(dir, "npm-shrinkwrap.json"))
 }
 
 func chooseInstallCommand(name string, isBerry, isLocked bool) string {

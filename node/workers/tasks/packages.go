@@ -54,6 +54,7 @@ type manifest struct {
 	Scripts        packagejson.Strings    `json:"scripts"`
 	Engines        packagejson.Strings    `json:"engines"`
 	DevEngines     packagejson.DevEngines `json:"devEngines"`
+	AllowScripts   any                    `json:"allowScripts"`
 }
 
 const maxInputBytes = 64 << 20

@@ -24,7 +24,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) string {
 func TestChooseManager(t *testing.T) {
 	const berry = "# generated\n__metadata:\n  version: 8\n"
 	for want, files := range map[string]map[string]string{
-		"npm ":        {"package-lock.json": "{}", "yarn.lock": "#", manifestName: `{"packageManager": "npm@10.1.0"}`},
+		"npm npm@11":  {"package-lock.json": "{}", "yarn.lock": "#", manifestName: `{"packageManager": "npm@10.1.0"}`},
 		"pnpm pnpm@8": {"pnpm-lock.yaml": "lockfileVersion: '6.0'"},
 		"pnpm pnpm@9.1.0": {"pnpm-lock.yaml": "lockfileVersion: '9.0'",
 			manifestName: `{"packageManager": "pnpm@9.1.0+sha512.0f"}`},
