@@ -236,6 +236,9 @@ const (
 	KindUnreachable = "unreachable" // the node does not answer; Text says why
 	KindNow         = "now"         // between nodes: the node's past ends here
 
+	// KindCut comes before the past, and only where the query asks for it: a limit is reached, so lines up to Time may be missing.
+	KindCut = "cut"
+
 	// These come only where the query asks for progress.
 	KindProgress = "progress" // the node is still searching; Text says how far it is
 	KindPreview  = "preview"  // a match of a search that goes on; it comes again if it is among the newest of all nodes
@@ -262,6 +265,7 @@ type LogQuery struct {
 	Follow bool      // go on with new lines until the client leaves
 
 	Progress bool // report on a search that takes long
+	MarksCut bool // send KindCut; a node before level 17 never does
 }
 
 // Upgrade is how the replacement of a node's binary goes.

@@ -57,10 +57,16 @@ func (c *Client) ReadFailureLogs(ctx context.Context, app string, f stats.Failur
 		}
 		return nil
 	})
+	printed := len(lines)
 	if len(lines) > maxLines && slices.ContainsFunc(lines, func(l LogLine) bool { return l.Stream == StreamErr }) {
 		lines = slices.DeleteFunc(lines, func(l LogLine) bool { return l.Stream != StreamErr })
 	}
 	end, _ := slices.BinarySearchFunc(lines, f.Time, func(l LogLine, t time.Time) int { return l.Time.Compare(t) })
 	lines = lines[max(min(end-maxLines/2, len(lines)-maxLines), 0):]
-	return lines[:min(len(lines), maxLines)], err
+	lines = lines[:min(len(lines), maxLines)]
+	if len(lines) < printed {
+		text := fmt.Sprintf("(%d more lines are left out; see: meshnode logs)", printed-len(lines))
+		lines = append(lines, LogLine{Time: f.Time, Node: f.Node, App: app, Kind: KindCut, Text: text})
+	}
+	return lines, err
 }

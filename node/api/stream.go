@@ -38,6 +38,9 @@ func (q LogQuery) values() url.Values {
 	if q.Progress {
 		v.Set("progress", "true")
 	}
+	if q.MarksCut {
+		v.Set("cut", "true")
+	}
 	if !q.Since.IsZero() {
 		v.Set("since", q.Since.UTC().Format(time.RFC3339Nano))
 	}
@@ -52,7 +55,7 @@ func (q LogQuery) values() url.Values {
 
 func parseLogQuery(v url.Values) (LogQuery, error) {
 	q := LogQuery{Node: v.Get("node"), Worker: v.Get("worker"), Stream: v.Get("stream"), Grep: v.Get("grep")}
-	q.Progress = v.Has("progress")
+	q.Progress, q.MarksCut = v.Has("progress"), v.Has("cut")
 	for _, app := range v["app"] {
 		if app != "" {
 			q.Apps = append(q.Apps, app)

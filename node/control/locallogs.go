@@ -15,7 +15,7 @@ import (
 // handleLocalLogs streams the output of this node's workers. In follow mode, a KindNow line separates past lines from live ones.
 func (c *output) handleLocalLogs(ctx context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
 	query := prints.Query{Apps: q.Apps, Worker: q.Worker, Stream: q.Stream, Lines: q.Lines, Since: q.Since, Follow: q.Follow,
-		Until: q.Until, Around: q.Around}
+		Until: q.Until, Around: q.Around, MarksCut: q.MarksCut}
 	if q.Grep != "" {
 		re, err := regexp.Compile(q.Grep)
 		if err != nil {
@@ -96,6 +96,8 @@ func (c *output) toLogLine(l prints.Line) api.LogLine {
 	switch {
 	case l.Now:
 		out.Kind = api.KindNow
+	case l.IsCut:
+		out.Kind = api.KindCut
 	case l.Dropped > 0:
 		out.Kind = api.KindDropped
 	}

@@ -64,6 +64,7 @@ type tailing struct {
 	from  map[string]bool // nodes that are being read; true while their past is
 	named map[string]bool // nodes that were called unreachable
 	lines []api.LogLine   // the past
+	cut   time.Time       // the latest time up to which a node may have left out lines of its past
 	held  heldBack
 
 	previewed map[string]bool   // nodes of which a match was shown early
@@ -150,13 +151,30 @@ func (t *tailing) past(ctx context.Context) error {
 // tell emits the newest lines of the past.
 func (t *tailing) tell() error {
 	slices.SortStableFunc(t.lines, func(a, b api.LogLine) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
-	for _, l := range t.lines[max(0, len(t.lines)-t.q.Lines):] {
+	shown := t.lines[max(0, len(t.lines)-t.q.Lines):]
+	if cut := t.findCut(shown); !cut.IsZero() {
+		shown = slices.Insert(shown, 0, api.LogLine{Time: cut, Node: t.q.Node, Kind: api.KindCut})
+	}
+	for _, l := range shown {
 		if err := t.emit(l); err != nil {
 			return err
 		}
 	}
 	t.lines = nil
 	return nil
+}
+
+// findCut returns the time up to which wanted lines may be missing, or zero. A query for the most lines allowed wants all.
+func (t *tailing) findCut(shown []api.LogLine) time.Time {
+	switch {
+	case !t.q.MarksCut || len(shown) == 0:
+		return time.Time{}
+	case len(shown) < t.q.Lines || t.cut.After(shown[0].Time):
+		return t.cut
+	case t.q.Lines == api.MaxLogLines:
+		return shown[0].Time
+	}
+	return time.Time{}
 }
 
 func (t *tailing) silent() (out []string) {
@@ -181,6 +199,10 @@ func (t *tailing) arrived(a arrival) error {
 		}
 	case a.line.Kind == api.KindProgress || a.line.Kind == api.KindPreview:
 		return t.report(a.line)
+	case a.line.Kind == api.KindCut:
+		if a.line.Time.After(t.cut) {
+			t.cut = a.line.Time
+		}
 	case a.line.Kind == api.KindNow:
 		t.from[a.node] = false
 		delete(t.named, a.node)

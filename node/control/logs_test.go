@@ -90,3 +90,21 @@ func TestLocalSearchReportsProgress(t *testing.T) {
 	equal(t, "kind", tail.c.toLogLine(prints.Line{Now: true}).Kind, api.KindNow)
 	wantError(t, tail.c.handleLocalLogs(t.Context(), api.LogQuery{Grep: "("}, tail.emit), api.CodeInvalid, "not a valid regular expression")
 }
+
+func TestLogsSayWhereALimitLeavesLinesOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		lines int
+		want  []string
+	}{
+		"a server's limit hides wanted lines": {3, []string{"/cut/", "b//1", "a//2", "a//3"}},
+		"fewer lines than wanted":             {9, []string{"/cut/", "b//1", "a//2", "a//3"}},
+		"only unwanted lines are missing":     {2, []string{"a//2", "a//3"}},
+	} {
+		tail, got := newTestTail(api.LogQuery{Lines: c.lines, MarksCut: true})
+		for _, a := range []arrival{lineOf("a", api.KindCut, 2), lineOf("a", "", 2), lineOf("a", "", 3), lineOf("b", "", 1)} {
+			must(t, tail.arrived(a))
+		}
+		must(t, tail.tell())
+		equal(t, name, *got, c.want)
+	}
+}

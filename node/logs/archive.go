@@ -79,6 +79,9 @@ func (s *source) fill(run *search) error {
 			}
 			continue
 		}
+		if s.cur.skipIfAfter(run.until) {
+			run.Done += s.cur.size
+		}
 		line, ok, err := s.cur.prev(run)
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -29,6 +30,8 @@ type back struct {
 	size  int64  // on the disk
 	off   int64  // the text before it has not been searched
 	lines []byte // found and not returned yet
+
+	hasBegun bool
 }
 
 func openBack(path string, gz bool) (*back, error) {
@@ -49,6 +52,31 @@ func openBack(path string, gz bool) (*back, error) {
 }
 
 func (b *back) close() { b.f.Close() }
+
+// skipIfAfter passes over a file that has not been read yet, if its first line is later than until. Otherwise each part of a long period
+// would read all the later ones again.
+func (b *back) skipIfAfter(until time.Time) (isSkipped bool) {
+	if b.hasBegun || until.IsZero() {
+		return false
+	}
+	b.hasBegun = true
+	var text io.Reader = io.NewSectionReader(b.f, 0, b.size)
+	if b.gz {
+		unpacked, err := gzip.NewReader(text)
+		if err != nil {
+			return false // the search reports it
+		}
+		text = unpacked
+	}
+	start := make([]byte, len(timeFormat)+1)
+	n, _ := io.ReadFull(text, start) // without a time, the file is searched
+	first, _ := cutTime(start[:n])
+	if !first.After(until) {
+		return false
+	}
+	b.off = 0
+	return true
+}
 
 // prev returns the line before the one returned last. It is valid until the next call.
 func (b *back) prev(s *search) (line []byte, ok bool, err error) {

@@ -30,6 +30,7 @@ type Line struct {
 	Text    string
 	Dropped uint64 // Dropped is set in place of all but Time: so many lines are missing here (count).
 	Now     bool   // Now is set in place of all but Time: where a query follows, the past ends here.
+	IsCut   bool   // IsCut is set in place of all but Time: a limit is reached, so lines up to that time may be missing.
 }
 
 // hub passes new lines to those who follow a log.

@@ -26,6 +26,7 @@ type Query struct {
 	Around       int            // Around is how many lines of its stream come before and after each match of the past.
 	Grep         *regexp.Regexp // Grep picks lines by their text; nil = all.
 	Follow       bool           // Follow goes on with new lines until the context ends.
+	MarksCut     bool           // MarksCut begins a past that has reached a limit with a line that has IsCut.
 	// HasSecret selects the lines that Grep never picks, or a reader could guess a secret letter by letter. It may be nil.
 	HasSecret func(Line) bool
 	// Progress is called now and then while the past is searched; its error ends the search. It may be nil.
@@ -116,7 +117,8 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 		run.Total += s.size()
 	}
 	bytes, around := 0, contextLines{}
-	for len(run.Found) < q.Lines && bytes < queryBytes {
+	isFull := func() bool { return len(run.Found) >= q.Lines || bytes >= queryBytes }
+	for !isFull() {
 		s, err := newest(sources, run)
 		if err != nil {
 			return nil, fmt.Errorf("read the log: %w", err)
@@ -137,6 +139,9 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 	}
 	if slices.Reverse(run.Found); q.Around > 0 {
 		slices.SortStableFunc(run.Found, func(a, b Line) int { return a.Time.Compare(b.Time) })
+	}
+	if q.MarksCut && isFull() {
+		return slices.Insert(run.Found, 0, Line{Time: run.Found[0].Time, IsCut: true}), nil
 	}
 	return run.Found, nil
 }

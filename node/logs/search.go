@@ -16,6 +16,7 @@ type Progress struct {
 // search is the state of one query as it reads the log files backwards.
 type search struct {
 	Progress
+	until      time.Time // the latest wanted time; zero = any
 	filter     *filter
 	buffer     []byte // holds the longest possible line (maxStored bytes)
 	ctxErr     func() error
@@ -27,7 +28,7 @@ func newSearch(ctx context.Context, q Query) *search {
 	if q.Around > 0 { // context lines are wanted, so non-matching lines must be read too
 		q.Grep = nil
 	}
-	return &search{filter: newFilter(q.Grep), ctxErr: ctx.Err, report: q.Progress, lastReport: time.Now()}
+	return &search{until: q.Until, filter: newFilter(q.Grep), ctxErr: ctx.Err, report: q.Progress, lastReport: time.Now()}
 }
 
 func (s *search) addProgress(bytes int64) error {

@@ -33,10 +33,13 @@ func auditVerb() verb {
 				}
 				return t.with(c, func(client *api.Client) error {
 					a, err := api.Ask(ctx, client, api.OpAudit, api.AuditQuery{Lines: lines, Since: since.at})
-					switch {
-					case err != nil:
+					if err != nil {
 						return err
-					case t.json:
+					}
+					if len(a.Entries) == lines {
+						c.say("meshnode: these are only the newest %d entries; -n shows up to %d", lines, api.MaxAuditEntries)
+					}
+					if t.json {
 						return c.printJSON(a)
 					}
 					for _, m := range a.Missing {

@@ -75,6 +75,9 @@ func (t *target) showEvents(ctx context.Context, c *console, client *api.Client,
 	if len(events) == 0 && !follow && !t.json {
 		return c.print("nothing has happened")
 	}
+	if limit == defaultEventCount && len(events) == limit && !follow {
+		c.say("meshnode: these are only the newest %d events; for more, add -n or -since", limit)
+	}
 	if err := t.printEvents(c, events[max(len(events)-limit, 0):]); err != nil || !follow {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"hash/fnv"
@@ -18,6 +19,8 @@ import (
 	"meshnode/node/appfile"
 )
 
+const defaultLogLines = 15
+
 // logFlags are the flags of logs.
 type logFlags struct {
 	*target
@@ -30,6 +33,7 @@ type logFlags struct {
 	lines        int
 	since, until sinceFlag
 	stay         bool
+	isOnTerminal bool
 }
 
 func logsVerb() verb {
@@ -85,7 +89,7 @@ func (f *logFlags) ask(in input) api.LogQuery {
 	q := f.query
 	q.Node, q.Since, q.Lines = *f.node, f.since.at, f.lines
 	q.Progress, q.Until = q.Grep != "", f.until.rangeEnd(q.Since)
-	q.Follow = q.Follow && !f.stay
+	q.Follow, q.MarksCut = q.Follow && !f.stay, true
 	switch {
 	case f.access:
 		q.Stream = api.StreamAccess
@@ -95,7 +99,7 @@ func (f *logFlags) ask(in input) api.LogQuery {
 		q.Stream = api.StreamErr
 	}
 	if q.Lines < 0 {
-		if q.Lines = min(15*(1+2*q.Around), api.MaxLogLines); !q.Since.IsZero() {
+		if q.Lines = min(defaultLogLines*(1+2*q.Around), api.MaxLogLines); !q.Since.IsZero() {
 			q.Lines = api.MaxLogLines
 		}
 	} else if q.Around > 0 { // room for the lines around each match
@@ -143,37 +147,8 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 			return err
 		}
 	}
-	colours := !f.json && onTerminal(c.out)
-	exact := f.raw && !onTerminal(c.out) // for a file or a program
-	progress := make(searchProgress)
-	err := client.ReadLines(ctx, api.OpLogs, query, func(line api.LogLine) error {
-		switch {
-		case line.Kind == api.KindUnreachable:
-			c.say("meshnode: %s cannot be reached, its lines are missing: %s", line.Node, line.Text)
-			return nil
-		case line.Kind == api.KindPreview:
-			c.say("found: %s %s", line.Time.Local().Format(time.DateTime), logText(line, false))
-			return nil
-		case line.Kind == api.KindProgress:
-			progress.show(c, line)
-			return nil
-		case f.json:
-			return c.encode(line, "")
-		case line.Kind == api.KindDropped:
-			return c.print("... %d lines dropped on %s: the output was read too slowly", line.Dropped, line.Node)
-		}
-		text := line.Text
-		if !f.raw {
-			text = logText(line, colours)
-		}
-		if f.stamped {
-			text = line.Time.Local().Format(time.DateTime) + " " + text
-		}
-		if !exact {
-			text = screen.ColouredLine(text)
-		}
-		return c.write(text + "\n")
-	})
+	f.isOnTerminal = onTerminal(c.out)
+	err := f.printPeriod(ctx, c, client, query)
 	switch {
 	case query.Follow && ctx.Err() != nil: // Ctrl-C is the way to end it
 		return nil
@@ -181,6 +156,74 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 		return fmt.Errorf("the node stopped sending logs; see: meshnode status")
 	}
 	return err
+}
+
+// errTooLong ends the answer to a query whose period has to be divided.
+var errTooLong = errors.New("the period has too many lines for one answer")
+
+// printPeriod prints the lines of a query. An answer has only the newest lines up to a limit, so a longer period is divided where its answer
+// begins. Thus no node holds more than one answer.
+func (f *logFlags) printPeriod(ctx context.Context, c *console, client *api.Client, query api.LogQuery) error {
+	wantsAll := f.lines < 0 && !query.Since.IsZero() && query.Around == 0 // the lines around a match would end with its part
+	progress, shown := make(searchProgress), 0
+	var cut time.Time
+	err := client.ReadLines(ctx, api.OpLogs, query, func(line api.LogLine) error {
+		if line.Kind == "" {
+			shown++
+		}
+		if line.Kind == api.KindCut && wantsAll && !line.Time.Equal(query.Until) {
+			cut = line.Time
+			return errTooLong
+		}
+		return f.printLine(c, line, progress)
+	})
+	if err == nil && query.Grep != "" && f.lines < 0 && query.Since.IsZero() && shown == query.Lines {
+		c.say("meshnode: these are only the newest matches; for more, add -lines or -since")
+	}
+	if cut.IsZero() {
+		return err
+	}
+	older, newer := query, query
+	older.Until, older.Follow = cut, false
+	newer.Since, newer.Progress = cut.Add(time.Microsecond), false // the unit of a line's time
+	err = f.printPeriod(ctx, c, client, older)
+	if err != nil {
+		return err
+	}
+	return f.printPeriod(ctx, c, client, newer)
+}
+
+func (f *logFlags) printLine(c *console, line api.LogLine, progress searchProgress) error {
+	switch {
+	case line.Kind == api.KindUnreachable:
+		c.say("meshnode: %s cannot be reached, its lines are missing: %s", line.Node, line.Text)
+		return nil
+	case line.Kind == api.KindCut:
+		c.say("meshnode: the answer has reached its limit, so lines up to %s may be missing; see them with -since and -until",
+			line.Time.Local().Format(time.DateTime))
+		return nil
+	case line.Kind == api.KindPreview:
+		c.say("found: %s %s", line.Time.Local().Format(time.DateTime), logText(line, false))
+		return nil
+	case line.Kind == api.KindProgress:
+		progress.show(c, line)
+		return nil
+	case f.json:
+		return c.encode(line, "")
+	case line.Kind == api.KindDropped:
+		return c.print("... %d lines dropped on %s: the output was read too slowly", line.Dropped, line.Node)
+	}
+	text := line.Text
+	if !f.raw {
+		text = logText(line, f.isOnTerminal)
+	}
+	if f.stamped {
+		text = line.Time.Local().Format(time.DateTime) + " " + text
+	}
+	if !f.raw || f.isOnTerminal { // otherwise it is for a file or a program
+		text = screen.ColouredLine(text)
+	}
+	return c.write(text + "\n")
 }
 
 // searchProgress is when the progress of each node was last shown.

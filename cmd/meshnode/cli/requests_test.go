@@ -72,14 +72,14 @@ func TestFlagsArriveInRequests(t *testing.T) {
 		"events -n 7" + since:     {In: api.EventQuery{Since: at, Lines: 7}},
 		"audit":                   {In: api.AuditQuery{Lines: 50}},
 		"audit -n 7" + since:      {In: api.AuditQuery{Lines: 7, Since: at}},
-		"logs all -n 0":           {In: api.LogQuery{}},
-		"logs -out -err":          {In: api.LogQuery{Lines: 15}},
-		"logs -f -nostream":       {In: api.LogQuery{Lines: 15}},
-		"logs -access":            {In: api.LogQuery{Lines: 15, Stream: api.StreamAccess}},
-		"logs -grep x":            {In: api.LogQuery{Lines: 15, Grep: "x", Progress: true}},
-		"logs -node b -worker 2":  {In: api.LogQuery{Lines: 15, Node: "b", Worker: "2"}},
-		"logs -lines 3" + since:   {In: api.LogQuery{Lines: 3, Since: at}},
-		"logs 5 -- blog mailer":   {In: api.LogQuery{Lines: 15, Apps: []string{"mailer", "blog"}}},
+		"logs all -n 0":           {In: api.LogQuery{MarksCut: true}},
+		"logs -out -err":          {In: api.LogQuery{MarksCut: true, Lines: 15}},
+		"logs -f -nostream":       {In: api.LogQuery{MarksCut: true, Lines: 15}},
+		"logs -access":            {In: api.LogQuery{MarksCut: true, Lines: 15, Stream: api.StreamAccess}},
+		"logs -grep x":            {In: api.LogQuery{MarksCut: true, Lines: 15, Grep: "x", Progress: true}},
+		"logs -node b -worker 2":  {In: api.LogQuery{MarksCut: true, Lines: 15, Node: "b", Worker: "2"}},
+		"logs -lines 3" + since:   {In: api.LogQuery{MarksCut: true, Lines: 3, Since: at}},
+		"logs 5 -- blog mailer":   {In: api.LogQuery{MarksCut: true, Lines: 15, Apps: []string{"mailer", "blog"}}},
 		"flush 5":                 {In: api.Order{What: api.OrderFlush, App: "mailer"}},
 		"reloadLogs":              {In: api.Order{What: api.OrderReopen}},
 		"signal hup all":          {In: api.Order{What: api.OrderSignal, Signal: "SIGHUP"}},
@@ -109,7 +109,7 @@ func TestFlagsArriveInRequests(t *testing.T) {
 		reqs.expect(t, line)
 	}
 	term.check(t, "logs -follow", exitFailed, "the node stopped sending logs")
-	reqs.expect(t, "logs -follow", request{In: api.LogQuery{Lines: 15, Follow: true}})
+	reqs.expect(t, "logs -follow", request{In: api.LogQuery{MarksCut: true, Lines: 15, Follow: true}})
 	term.check(t, "rollback web -detach", exitDone, "only web goes back; for all apps of its project: meshnode rollback shop")
 }
 
@@ -210,6 +210,17 @@ func TestEventsShowTheNewest(t *testing.T) {
 	var got api.Event
 	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got.ID != "3" || strings.Count(term.out.String(), "\n") != 1 {
 		t.Errorf("got %q, %v; want event 3 on one line", term.out, err)
+	}
+}
+
+func TestListsSayThatTheyShowOnlyTheNewest(t *testing.T) {
+	term := mockTerm(t, always(api.OpEvents, make([]api.Event, defaultEventCount)))
+	if term.run(t, "events"); !strings.Contains(term.errs.String(), "only the newest 50 events") {
+		t.Errorf("events says %q", term.errs)
+	}
+	term = mockTerm(t, always(api.OpAudit, api.Audit{Entries: make([]api.AuditEntry, 50)}))
+	if term.run(t, "audit -since 24h"); !strings.Contains(term.errs.String(), "only the newest 50 entries") {
+		t.Errorf("audit says %q", term.errs)
 	}
 }
 

@@ -63,7 +63,10 @@ func parseProcfile(text string) (lines []Process, warnings []string) {
 		}
 		lines = append(slices.DeleteFunc(lines, isRepeated), Process{Name: found[1], Command: found[2]})
 	}
-	return lines, warnings[:min(len(warnings), maxWarnings)]
+	if more := len(warnings) - maxWarnings; more > 0 {
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("warning: %d more lines of the Procfile have such faults", more))
+	}
+	return lines, warnings
 }
 
 // recipeForLine returns what a line of a Procfile runs.

@@ -19,7 +19,6 @@ import (
 
 const (
 	maxSecretFileBytes = 64 << 10
-	maxNamedFiles      = 5
 	maxCheckedFiles    = 1000
 )
 
@@ -45,8 +44,7 @@ func nameEntries(untracked project.Untracked, paths []string) (entries []string)
 	for _, name := range paths {
 		entries = append(entries, untracked.FindEntry(name))
 	}
-	entries = slices.Compact(entries)
-	return entries[:min(len(entries), maxNamedFiles)]
+	return slices.Compact(entries)
 }
 
 // refuseLostFiles stops a deploy that would take local files from a release that runs with them. The ignore file records the answer.
@@ -71,14 +69,14 @@ func (b *builder) refuseLostFiles(ctx context.Context, untracked project.Untrack
 	entries := nameEntries(untracked, running)
 	return api.Errorf(api.CodeConflict, fmt.Sprintf("for each, add a line to %s: !/%s to go on sending it, or /%[2]s to leave it here",
 		filepath.Join(b.folder.Root, bundle.IgnoreFile), entries[0]),
-		"nothing was changed: %s runs with %s, which a fresh clone would lack", old.Name, strings.Join(entries, ", "))
+		"nothing was changed: %s runs with %s, which a fresh clone would lack", old.Name, joinFirst(entries))
 }
 
 // keepPrivateFiles notes the env files for addSecretFiles, and says what has become of the untracked files.
 func (b *builder) keepPrivateFiles(private map[string][]byte) error {
 	if len(b.localFiles) > 0 {
 		b.Logf("these stay on this machine, as a fresh clone would lack them: %s; a line such as !/%s in %s sends one",
-			strings.Join(b.localFiles, ", "), b.localFiles[0], bundle.IgnoreFile)
+			joinFirst(b.localFiles), b.localFiles[0], bundle.IgnoreFile)
 	}
 	b.secretFiles = make(map[string]string)
 	for name, content := range private {

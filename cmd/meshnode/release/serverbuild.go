@@ -91,8 +91,7 @@ func (b *builder) runServerBuild(ctx context.Context, apps []spec.App) (result a
 	result, err = api.RunSession(ctx, b.Client, api.OpBuild, request)
 	output.flush()
 	if api.CodeOf(err) == api.CodeFailed && len(b.plan.SourceIgnore) > 0 {
-		b.Logf("%s excluded these from the upload: %s", bundle.IgnoreFile,
-			strings.Join(b.plan.SourceIgnore[:min(len(b.plan.SourceIgnore), 10)], ", "))
+		b.Logf("%s excluded these from the upload: %s", bundle.IgnoreFile, joinFirst(b.plan.SourceIgnore))
 	}
 	switch migration := b.suggestMigration(output.lacksTable); {
 	case b.facts.ForeignModules != "" && api.ReasonOf(err) == api.ReasonNoNPM:

@@ -111,6 +111,9 @@ func describeFaults(faults []api.TrialFault) string {
 	for _, fault := range faults[:min(len(faults), maxShownFaults)] {
 		texts = append(texts, fault.String())
 	}
+	if len(faults) > maxShownFaults {
+		texts = append(texts, fmt.Sprintf("and %d more", len(faults)-maxShownFaults))
+	}
 	remedy := "correct the page or its build"
 	if faults[0].IsPrivateFile() {
 		remedy = "name the script to run, or list private files in " + bundle.IgnoreFile

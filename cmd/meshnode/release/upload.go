@@ -3,6 +3,7 @@ package release
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -101,9 +102,18 @@ func (b *builder) planServerBuild(ctx context.Context) ([]string, error) {
 	lines, ignored := p.ExcludeGenerated(ctx, b.plan, b.Environ, b.Shared)
 	if len(ignored) > 0 {
 		b.Logf("the server builds, so earlier output and the folders that git ignores are not uploaded: %s; "+
-			"a line such as !%s in %s sends one", strings.Join(ignored[:min(len(ignored), 10)], ", "), ignored[0], bundle.IgnoreFile)
+			"a line such as !%s in %s sends one", joinFirst(ignored), ignored[0], bundle.IgnoreFile)
 	}
 	return lines, nil
+}
+
+// joinFirst lists the first names, and counts the others.
+func joinFirst(names []string) string {
+	const shown = 10
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
 type packProgress struct {

@@ -39,6 +39,10 @@ func warnOfFailedRequests(ctx context.Context, c Caller, plan planning.Plan) {
 				r.Release.Failed, r.Release.Requests, r.Route, r.Before.Failed, r.Before.Requests, api.ShellQuote(r.App),
 				api.ShellQuote(r.Route))
 		}
+		if len(routes) > maxWarnings {
+			c.Logf("warning: requests to %d more routes have failed; see: meshnode routes %s", len(routes)-maxWarnings,
+				api.ShellQuote(change.App))
+		}
 	}
 }
 
