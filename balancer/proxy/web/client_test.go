@@ -70,7 +70,7 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 		onPeer.initFromRequest(&r, &m)
 		if got := onPeer.info; got.client != want.client || got.local != want.local || got.port != want.port ||
 			got.sticky != (stickiness{cookie: want.sticky.cookie, forwarded: true}) || got.bodyHeld != (state == stateBodyHeld) ||
-			!got.idempotent {
+			got.isSafe {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

@@ -11,7 +11,7 @@ const (
 	peerIdleTimeout = 30 * time.Second
 	// defaultIdleTimeout applies to workers that advertise no keep-alive time. Node.js advertises 5 s and closes after 6.
 	defaultIdleTimeout = time.Second
-	// idleMargin is how much earlier than the worker the proxy closes. A non-idempotent request that races with the worker's close is lost.
+	// idleMargin is how much earlier than the worker the proxy closes. A POST or PUT that races with the worker's close is lost.
 	idleMargin       = time.Second
 	maxIdlePerTarget = 256
 	// retiredTTL is how long a stopping worker's connections are kept out of the pool. No worker takes longer to drain.

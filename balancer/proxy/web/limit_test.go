@@ -80,7 +80,7 @@ func TestRepeatsAreBounded(t *testing.T) {
 		{balancer.KindWorker, true, true, 0, false}, {balancer.KindPeer, false, false, 0, false},
 		{balancer.KindWorker, true, false, 0, true},
 	} {
-		x, got := &exchange{info: requestInfo{idempotent: c.safe}, site: &Site{Picker: balancer.New("a").Picker("shop")}}, 0
+		x, got := &exchange{info: requestInfo{isSafe: c.safe}, site: &Site{Picker: balancer.New("a").Picker("shop")}}, 0
 		x.site.Picker.Configure(balancer.Settings{NoRetry: c.noRetry})
 		up := &upstream{target: target{Target: balancer.Target{Kind: c.kind}},
 			dialed: WorkerConn{Crashed: func() bool { return c.crashed }}}

@@ -13,8 +13,8 @@ type requestInfo struct {
 	client     netip.AddrPort
 	minor      byte // HTTP/1.x minor version
 	isHEAD     bool
-	closeAfter bool // close the client connection after the response
-	idempotent bool
+	closeAfter bool      // close the client connection after the response
+	isSafe     bool      // GET, HEAD or OPTIONS
 	isStream   bool      // it will probably get a WebSocket or an event stream
 	readOnly   bool      // GET, HEAD or OPTIONS without a body
 	queue      queueInfo // flow control state from a forwarding peer
@@ -38,7 +38,7 @@ type acceptedEncoding struct {
 
 func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	c, fromPeer := x.client, x.client.conn.Peer != ""
-	x.info = requestInfo{client: rt.client, minor: r.Minor, isHEAD: isHead(r), closeAfter: r.Close, idempotent: r.IsIdempotent(),
+	x.info = requestInfo{client: rt.client, minor: r.Minor, isHEAD: isHead(r), closeAfter: r.Close, isSafe: r.IsSafe(),
 		upgrade:  bytes.Clone(r.Upgrade),
 		bodyHeld: fromPeer && getHeader(&r.Message, headerBodyHeld) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
 	if fromPeer {
@@ -73,7 +73,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	x.info.isStream = x.opensStream(r)
 	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores
 	x.req.reset(&r.Message, r.Body, true)
-	x.info.readOnly = x.req.done && x.info.idempotent && string(r.Method) != "PUT" && string(r.Method) != "DELETE"
+	x.info.readOnly = x.req.done && x.info.isSafe
 	if r.Body == http1.Chunked && !fromPeer {
 		x.req.skipTrailers(isForgedTrailer)
 	}

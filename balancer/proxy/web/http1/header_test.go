@@ -75,10 +75,10 @@ func TestAnswerTellsOfItsConnection(t *testing.T) {
 	}
 }
 
-func TestOnlyIdempotentMethodsAreSafe(t *testing.T) {
-	for method, want := range map[string]bool{"GET": true, "HEAD": true, "OPTIONS": true, "PUT": true, "DELETE": true,
+func TestOnlyReadingMethodsAreSafe(t *testing.T) {
+	for method, want := range map[string]bool{"GET": true, "HEAD": true, "OPTIONS": true, "PUT": false, "DELETE": false,
 		"POST": false, "PATCH": false} {
-		if got := (&Request{Method: []byte(method)}).IsIdempotent(); got != want {
+		if got := (&Request{Method: []byte(method)}).IsSafe(); got != want {
 			t.Errorf("%s: got %v, want %v", method, got, want)
 		}
 	}
