@@ -74,7 +74,8 @@ func (l *ledger) beginRead(register string) (record func(value string)) {
 	return func(value string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.histories[register] = append(l.histories[register], porcupine.Operation{Input: access{value: value}, Call: begun, Return: l.now()})
+		read := porcupine.Operation{Input: access{value: value}, Call: begun, Return: l.now()}
+		l.histories[register] = append(l.histories[register], read)
 	}
 }
 
@@ -131,7 +132,8 @@ func (l *ledger) describeStaleRead(history []porcupine.Operation) string {
 		})
 		if i >= 0 {
 			at := l.start.Add(time.Duration(read.Call)).UTC().Format("15:04:05.000")
-			return fmt.Sprintf(": %q was read at %s, after the later write of %q was confirmed", a.value, at, history[i].Input.(access).value)
+			later := history[i].Input.(access).value
+			return fmt.Sprintf(": %q was read at %s, after the later write of %q was confirmed", a.value, at, later)
 		}
 	}
 	return ""

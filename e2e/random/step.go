@@ -82,8 +82,8 @@ func Draw(seed uint64, count int) []Step {
 	return out
 }
 
-// drawFault picks a fault or an upgrade to inject during a step, and returns its possible targets. Server operations get none, because their
-// outcome would be unpredictable.
+// drawFault picks a fault or an upgrade to inject during a step, and returns its possible targets. Server operations get none, because
+// their outcome would be unpredictable.
 func drawFault(s *state, step Step, r *rand.Rand) (operation, []string) {
 	candidates := slices.DeleteFunc(operations(), func(o operation) bool { return !o.interrupts })
 	o := candidates[r.IntN(len(candidates))]

@@ -161,8 +161,8 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 // errTooLong ends the answer to a query whose period has to be divided.
 var errTooLong = errors.New("the period has too many lines for one answer")
 
-// printPeriod prints the lines of a query. An answer has only the newest lines up to a limit, so a longer period is divided where its answer
-// begins. Thus no node holds more than one answer.
+// printPeriod prints the lines of a query. An answer has only the newest lines up to a limit, so a longer period is divided where its
+// answer begins. Thus no node holds more than one answer.
 func (f *logFlags) printPeriod(ctx context.Context, c *console, client *api.Client, query api.LogQuery) error {
 	wantsAll := f.lines < 0 && !query.Since.IsZero() && query.Around == 0 // the lines around a match would end with its part
 	progress, shown := make(searchProgress), 0
