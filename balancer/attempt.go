@@ -46,6 +46,15 @@ type Attempt struct {
 	isCounted bool // the tracker knows of its arrival
 	isMetered bool // it has its priority
 	isEvicted bool // a lighter user has taken its place in a full queue
+
+	lacksWorker bool // it has waited because the app had no worker
+	isRestarted bool // see restartWait
+}
+
+// restartWait lets a client that has waited for the app's first worker wait for room like a new one. The time without a worker is no
+// sign of an overload, and has used up its deadline.
+func (a *Attempt) restartWait(now time.Time) {
+	a.ArrivedAt, a.Deadline, a.isRestarted = now, now.Add(ReadyTimeout), true
 }
 
 func (a *Attempt) isInLine() bool { return a.queue != nil && a.lane == &a.queue.line }
@@ -114,6 +123,11 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		p.dequeue(a)
 		return Step{Claim: claim}
 	}
+	if a.lacksWorker && !a.isRestarted && !errors.Is(err, ErrNoTarget) {
+		p.dequeue(a)
+		a.restartWait(now)
+	}
+	a.lacksWorker = errors.Is(err, ErrNoTarget) && !a.isInLine()
 	step := p.planWait(a, &pick, err, starting)
 	if info.Subject != nil && errors.Is(err, ErrFull) {
 		p.queues.noteWait(now)

@@ -151,3 +151,18 @@ func TestLongWaitInLineLeavesPatienceForARestart(t *testing.T) {
 		t.Fatalf("got %+v, want a wait for a ready worker", s)
 	}
 }
+
+// Their deadlines have passed while the worker started, and it takes only one of them at a time.
+func TestClientsThatHaveWaitedForAWorkerAreNoOverload(t *testing.T) {
+	r := newRig(t)
+	w := r.newWaiter(PickInfo{Request: true})
+	w.comes = true
+	r.waitsOn(w, ErrNoTarget)
+	r.n = r.n.Add(StartupTimeout / 2)
+	r.waitsOn(w, ErrNoTarget)
+	r.p.SetWorkers([]Worker{{ID: "w", Window: 1}})
+	first := r.must(PickInfo{}, "w")
+	r.waitsOn(w, ErrBusy)
+	first.Taken()
+	r.gets(w, "w")
+}
