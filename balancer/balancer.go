@@ -166,6 +166,7 @@ type totals struct {
 	streamsChanged               chan struct{}
 	drainedStreams, movedStreams atomic.Uint64
 	heldReads                    atomic.Uint64
+	keepsStreams                 atomic.Bool // see StopMovingStreams
 }
 
 // load reads returned first, so that it never exceeds taken.

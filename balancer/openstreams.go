@@ -26,12 +26,12 @@ const (
 // StreamInfo describes a response that stays open.
 type StreamInfo struct {
 	Now time.Time
-	// End asks the client to reconnect. It is called at most once, with the picker's lock held, so it must not block. It is nil for a
-	// stream that cannot be resumed.
-	End      func()
+	// End makes the client reconnect, and waits for it no longer than until the deadline. It is called at most once, with the picker's
+	// lock held, so it must not block.
+	End      func(deadline time.Time)
 	IsPinned bool // its client would come back to the same worker, or lose its session
 	IsEvents bool // it may soon finish by itself
-	// IsAnnounced means that the request has asked for an event stream, as EventSource does, which reconnects.
+	// IsAnnounced means that the request has asked for a subscription, as EventSource does, which reconnects.
 	IsAnnounced bool
 }
 
@@ -42,6 +42,7 @@ type Stream struct {
 	index    int // in set.open; -1 once it is ending or over
 	messages atomic.Uint64
 	isPinned atomic.Bool
+	eventAt  atomic.Int64 // of its last event, as the time since info.Now
 	turn     turnState
 }
 
@@ -60,6 +61,9 @@ func (s *Stream) NoteSent(now time.Time) {
 	s.set.sent.Add(1)
 	s.set.streamTime.Add(int64(s.set.noteOutput(now)))
 }
+
+// NoteEvent records that an event stream has carried more than a heartbeat. It needs no lock.
+func (s *Stream) NoteEvent(now time.Time) { s.eventAt.Store(int64(now.Sub(s.info.Now))) }
 
 // noteOutput returns the time since the worker's last message or response. A busy event loop has spent it on this one.
 func (s *streamSet) noteOutput(now time.Time) time.Duration {
@@ -125,7 +129,7 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 	if c.worker != nil {
 		p.ledger.makeLong(c)
 		p.ledger.streams++
-		set.hasSubscribers = set.hasSubscribers || !info.IsEvents || info.IsAnnounced && info.End != nil
+		set.hasSubscribers = set.hasSubscribers || !info.IsEvents || info.IsAnnounced
 	}
 	if set.count == 0 {
 		set.measuredAt, set.meanOpen = info.Now, 0
@@ -326,6 +330,6 @@ func (p *Picker) HasSubscribers(worker string, now time.Time) bool {
 	}
 	set := &w.streams
 	set.hasSubscribers = set.hasSubscribers ||
-		slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer })
+		slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer && !s.IsAnswer(now) })
 	return set.hasSubscribers
 }

@@ -19,7 +19,7 @@ func newStreamRig(t *testing.T, count int, info StreamInfo) *streamRig {
 	settings.MovesStreams = true
 	r.p.Configure(settings)
 	r.peer("peer")
-	info.Now, info.End = r.n, func() { r.ended++ }
+	info.Now, info.End = r.n, func(time.Time) { r.ended++ }
 	for range count {
 		claim := r.must(PickInfo{LocalOnly: true}, "w")
 		claim.Taken()
@@ -116,7 +116,7 @@ func TestStreamOfARolloutGoesToANewWorker(t *testing.T) {
 }
 
 func TestDrainLetsYoungEventStreamsFinish(t *testing.T) {
-	r := newStreamRig(t, 5, StreamInfo{IsEvents: true})
+	r := newStreamRig(t, 5, StreamInfo{IsEvents: true, IsAnnounced: true})
 	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
 	r.b.TendStreams(r.n.Add(17*time.Second), 0)
 	early := r.ended
@@ -193,5 +193,33 @@ func TestDrainLetsAnswersOnOldEventStreamsFinish(t *testing.T) {
 	r.b.TendStreams(r.n.Add(17*time.Second), 0)
 	if r.ended != 1 {
 		t.Errorf("%d have ended, want only the idle one", r.ended)
+	}
+}
+
+func TestDrainLeavesAnAnswerUntilItFallsSilent(t *testing.T) {
+	r := newStreamRig(t, 1, StreamInfo{IsEvents: true})
+	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
+	lastEvent := r.n.Add(5 * time.Minute)
+	r.streams[0].NoteEvent(lastEvent)
+	r.b.TendStreams(lastEvent.Add(FinishTime-time.Second), 0)
+	early := r.ended
+	r.b.TendStreams(lastEvent.Add(FinishTime), 0)
+	if early != 0 || r.ended != 1 {
+		t.Errorf("%d have ended while events came, and %d in all", early, r.ended)
+	}
+}
+
+func TestReplacedProcessMovesNoStream(t *testing.T) {
+	r := newStreamRig(t, 100, StreamInfo{})
+	r.b.StopMovingStreams()
+	r.n = r.n.Add(minMoveAge)
+	r.saturate(10*time.Second, 9500*time.Microsecond)
+	moved := r.ended
+	r.b.DrainAllStreams(r.n, r.n.Add(30*time.Second))
+	r.b.TendStreams(r.n.Add(time.Second), 0)
+	first := r.ended
+	r.b.TendStreams(r.n.Add(27*time.Second), 0)
+	if moved != 0 || first == 0 || first > 20 || r.ended != 100 {
+		t.Errorf("%d have moved, %d have ended in the first second, and %d in all", moved, first, r.ended)
 	}
 }

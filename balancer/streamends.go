@@ -11,8 +11,10 @@ const (
 	activeStreamInterval, idleStreamInterval = 100 * time.Millisecond, time.Second
 	// minMoveAge keeps a client from being moved again at once.
 	minMoveAge = 5 * time.Second
-	// finishTime is how long an event stream may be a finite answer, which ending it would cut short.
-	finishTime = 30 * time.Second
+	// FinishTime is for how long after its start, or its last event, an event stream may be a finite answer.
+	FinishTime = 30 * time.Second
+	// minGoodbye and maxGoodbye bound the time that a client has to notice the end of its stream.
+	minGoodbye, maxGoodbye = time.Second, 30 * time.Second
 )
 
 // StreamCounts are totals over all apps.
@@ -58,23 +60,47 @@ func (b *Balancer) TendStreams(now time.Time, rand uint64) (next time.Duration) 
 	return next
 }
 
-// DrainStreams ends a worker's streams between start and deadline, or with "" those that this node has forwarded. It reports whether any
-// can be ended.
-func (p *Picker) DrainStreams(worker string, start, deadline time.Time) bool {
+// DrainStreams ends a worker's streams between start and deadline, or with "" those that this node has forwarded. Answers stay.
+func (p *Picker) DrainStreams(worker string, start, deadline time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	set := &p.forwardedStreams
 	if worker != "" {
 		w := p.ledger.workers[worker]
 		if w == nil {
-			return false
+			return
 		}
 		set = &w.streams
 	}
-	open := set.countEndable()
-	set.drain = streams.NewDrain(open, start, deadline)
+	set.drain = streams.NewDrain(len(set.open), start, deadline)
 	p.totals.signalStreams()
-	return open > 0
+}
+
+// DrainAllStreams is DrainStreams for all streams that cross this process.
+func (b *Balancer) DrainAllStreams(start, deadline time.Time) {
+	for _, p := range b.all() {
+		p.mu.Lock()
+		p.forwardedStreams.drain = streams.NewDrain(len(p.forwardedStreams.open), start, deadline)
+		for _, w := range p.ledger.workers {
+			w.streams.drain = streams.NewDrain(len(w.streams.open), start, deadline)
+		}
+		p.mu.Unlock()
+	}
+	b.totals.signalStreams()
+}
+
+// StopMovingStreams is for a process that no longer hears how busy the workers are.
+func (b *Balancer) StopMovingStreams() { b.totals.keepsStreams.Store(true) }
+
+// CountStreams returns how many of a worker's Open connections are streams, and how many of those are not ending yet.
+func (p *Picker) CountStreams(worker string) (all, staying int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.ledger.workers[worker]
+	if w == nil {
+		return 0, 0
+	}
+	return w.streams.count + w.ending, len(w.streams.open)
 }
 
 func (p *Picker) tendStreams(now time.Time, rand uint64) (isActive bool) {
@@ -138,24 +164,24 @@ func (p *Picker) findMeanUtilization() float64 {
 	return sum / float64(workers)
 }
 
-func (s *streamSet) countEndable() (n int) {
-	for _, stream := range s.open {
-		if stream.info.End != nil {
-			n++
-		}
+// IsAnswer reports whether an event stream behaves like an answer that its client cannot resume, as from a language model: it has had an
+// event lately, or many before. It needs no lock.
+func (s *Stream) IsAnswer(now time.Time) bool {
+	if !s.info.IsEvents || s.info.IsAnnounced {
+		return false
 	}
-	return n
+	silence := now.Sub(s.info.Now) - time.Duration(s.eventAt.Load())
+	return silence < FinishTime || s.countRate(now) >= 1
 }
 
-// mayFinish reports whether an event stream may be carrying an answer: it is young, belongs to a session of MCP, or is read by a client
-// that would take its end for the last word.
+// mayFinish reports whether a subscription may yet be carrying an answer, because it is young or belongs to a session of MCP.
 func (s *Stream) mayFinish(now time.Time) bool {
-	return s.info.IsEvents && (now.Sub(s.info.Now) < finishTime || s.isPinned.Load() || !s.info.IsAnnounced && s.countRate(now) >= 1)
+	return s.info.IsEvents && (now.Sub(s.info.Now) < FinishTime || s.isPinned.Load())
 }
 
-func (s *Stream) end() {
+func (s *Stream) end(goodbye time.Duration, now time.Time) {
 	s.unlist()
-	s.info.End()
+	s.info.End(now.Add(min(max(goodbye, minGoodbye), maxGoodbye)))
 }
 
 // drainSet reports whether the set is being drained.
@@ -163,14 +189,15 @@ func (p *Picker) drainSet(set *streamSet, utilization float64, now time.Time) bo
 	if set.drain == nil || len(set.open) == 0 {
 		return false
 	}
-	due, isEnding := set.drain.CountDue(set.countEndable(), utilization, now), set.drain.IsEnding(now)
+	due, isEnding := set.drain.CountDue(len(set.open), utilization, now), set.drain.IsEnding(now)
 	for i := len(set.open) - 1; i >= 0 && due > 0; i-- {
 		s := set.open[i]
-		if s.info.End != nil && (isEnding || !s.mayFinish(now)) {
-			s.end()
-			p.totals.drainedStreams.Add(1)
-			due--
+		if s.IsAnswer(now) || s.mayFinish(now) && !isEnding {
+			continue
 		}
+		s.end(set.drain.TimeLeft(now), now)
+		p.totals.drainedStreams.Add(1)
+		due--
 	}
 	return true
 }
@@ -180,13 +207,19 @@ func (s *Stream) countRate(now time.Time) float64 {
 }
 
 func (s *Stream) isMovable(now time.Time) bool {
-	return s.info.End != nil && !s.info.IsPinned && !s.isPinned.Load() && now.Sub(s.info.Now) >= minMoveAge && !s.mayFinish(now)
+	if s.info.IsPinned || s.isPinned.Load() {
+		return false
+	}
+	return now.Sub(s.info.Now) >= minMoveAge && !s.mayFinish(now) && !s.IsAnswer(now)
 }
 
 // moveStreams ends some streams of an overloaded worker. They are chosen by chance among those that carry messages.
 func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, rand uint64) {
 	set := &w.streams
 	if !p.set.leastLoad() || p.set.Rolling { // a rollout moves them anyway, and a canary's clients stay with their release
+		return
+	}
+	if p.totals.keepsStreams.Load() {
 		return
 	}
 	part, left := set.mover.Step(load, now)
@@ -210,7 +243,7 @@ func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, r
 		s := movable[(below(rand, len(movable))+i)%len(movable)]
 		rate := s.countRate(now)
 		if rate <= set.credit+(left-part)*total {
-			s.end()
+			s.end(maxGoodbye, now)
 			p.totals.movedStreams.Add(1)
 			set.credit -= rate
 		}

@@ -22,7 +22,7 @@ func (o RunOptions) restart() error {
 }
 
 // handOver lets go of everything for a successor, and then carries what crosses this process to its end. Workers and listening sockets
-// live on with the keeper; the successor takes them over. When ctx ends, what crosses has as long as in any orderly stop.
+// live on with the keeper; the successor takes them over. When ctx ends or lingerLimit is over, what crosses ends as in any stop.
 func (n *Node) handOver(ctx context.Context) error {
 	n.log.Info("a new binary takes over")
 	endSessions(n.life.servers) // while clients are still accepted, because a command may take seconds to end
@@ -56,11 +56,15 @@ func (n *Node) handOver(ctx context.Context) error {
 	if err := n.o.Keeper.Yielded(); err != nil {
 		return fmt.Errorf("hand over to the new binary: %w", err)
 	}
-	limit, cancel := context.WithTimeout(context.Background(), lingerLimit)
+	staying, leave := context.WithTimeout(ctx, lingerLimit)
+	defer leave()
+	limit, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(staying, func() {
+		now, drainTime := time.Now(), forwardDrainTimeout(n.cluster.State().Apps)
 		n.plane.StopAccepting(func(string) bool { return true }) // that is a successor's by now, but clients are to leave
-		time.AfterFunc(forwardDrainTimeout(n.cluster.State().Apps), cancel)
+		n.plane.Balancer.DrainAllStreams(now, now.Add(drainTime))
+		time.AfterFunc(drainTime, cancel)
 	})
 	defer stop()
 	if marks.Carried(limit) != nil {

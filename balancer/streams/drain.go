@@ -25,7 +25,7 @@ type Drain struct {
 func NewDrain(open int, start, deadline time.Time) *Drain {
 	available := deadline.Sub(start)
 	spread := max(min(available/2, maxSpread), time.Millisecond)
-	// Clients need the last tenth to answer the close frame.
+	// Clients need the last tenth to notice the end.
 	return &Drain{lastAt: start, deadline: deadline.Add(-available / 10), rate: max(float64(open)/spread.Seconds(), minRate), credit: 1}
 }
 
@@ -49,3 +49,6 @@ func (d *Drain) CountDue(open int, utilization float64, now time.Time) int {
 
 // IsEnding reports whether the deadline is so near that streams which might still finish by themselves must end too.
 func (d *Drain) IsEnding(now time.Time) bool { return !now.Before(d.deadline) }
+
+// TimeLeft returns how long the streams may still take to end.
+func (d *Drain) TimeLeft(now time.Time) time.Duration { return d.deadline.Sub(now) }

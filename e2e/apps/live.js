@@ -1,7 +1,7 @@
 'use strict';
 // A site with WebSockets and event streams, for e2e/crowd. A message holds the event loop for MESSAGE_MS, a login for LOGIN_MS, and a page
 // for PAGE_MS. It blocks without computing, so six workers behave as on six cores. Each message adds a byte to COUNT_FILE.
-// Like most apps, it has no handler for the stop signal.
+// Like most apps, it has no handler for the stop signal, unless GRACEFUL is set.
 const fs = require('fs');
 const http = require('http');
 const { WebSocketServer } = require('ws');
@@ -13,6 +13,15 @@ const block = (ms) => Atomics.wait(cell, 0, 0, Number(ms));
 
 const server = http.createServer((request, response) => {
   const { pathname, searchParams: query } = new URL(request.url, 'http://app');
+  if (query.has('hold') && process.pid === Number(query.get('hold'))) return; // only that worker never answers
+  if (pathname === '/download') return void response.end(Buffer.alloc(64 << 20));
+  if (pathname === '/answer') { // ten words a second, as from a language model
+    response.writeHead(200, { 'content-type': 'text/event-stream' });
+    let left = Number(query.get('words'));
+    const timer = setInterval(() => (left-- > 0 ? response.write('data: word\n\n') : response.end()), 100);
+    response.on('close', () => clearInterval(timer));
+    return;
+  }
   if (pathname === '/events') {
     // The next event is unfinished for a moment, so that an end at any other time would show.
     response.writeHead(200, { 'content-type': 'text/event-stream' }).write(`data: ${identity}\n\n`);
@@ -37,5 +46,6 @@ new WebSocketServer({ server, perMessageDeflate: true }).on('connection', (socke
   });
 });
 
+if (process.env.GRACEFUL) process.on('SIGTERM', () => server.close(() => process.exit()));
 server.keepAliveTimeout = 60000;
 setTimeout(() => server.listen({ port: Number(APP_PORT), backlog: 4096 }), START_MS);

@@ -152,7 +152,8 @@ func (cl *client) receiveMessages(ctx context.Context, socket *Socket) {
 	for ; err == nil; payload, err = socket.Receive() {
 		cl.recordAnswer(payload)
 	}
-	isPolite := errors.Is(err, CloseError{CodeRestart})
+	hasCloseFrame := errors.Is(err, CloseError{CodeRestart}) // from a server of 837473bd
+	isPolite := hasCloseFrame || errors.Is(err, io.EOF)
 	c.mu.Lock()
 	cl.socket = nil
 	if ctx.Err() == nil {
@@ -163,7 +164,7 @@ func (cl *client) receiveMessages(ctx context.Context, socket *Socket) {
 	c.wg.Go(func() {
 		defer stopWatching()
 		defer socket.Close()
-		if isPolite {
+		if hasCloseFrame {
 			_ = socket.AnswerClose() // the client is already on its way back
 		}
 	})
@@ -244,7 +245,7 @@ type Figures struct {
 	Reconnects      float64 // for each client
 	MostReconnects  int     // of one client
 	Peak            float64 // the most disconnects in one second, as a share of all clients
-	Abrupt          int     // disconnects without the close code for a restart
+	Abrupt          int     // disconnects by a reset, or within a message
 }
 
 func (f Figures) String() string {

@@ -58,7 +58,7 @@ func (s *site) openOnHTTP2(ctx context.Context, entry string) (*crowd.Socket, er
 		io.Reader
 		io.Writer
 		io.Closer
-	}{response.Body, send, conn}), nil
+	}{response.Body, send, send}), nil
 }
 
 func TestClientsReconnectOnceAndLoseNoMessage(t *testing.T) {
@@ -129,12 +129,10 @@ func TestOpenStreamsDoNotHoldUpTheDeployOfOneWorker(t *testing.T) {
 	s := newCluster(t, 1)
 	s.startApp(t, 1, "-total", "1")
 	c := s.startCrowd(t, crowd.Options{Clients: 5, Every: 300 * time.Millisecond})
-	idle, ticking := s.openEvents(t, s.nodes[0], ""), s.openEvents(t, s.nodes[0], "?ticks")
+	events := s.openEvents(t, s.nodes[0], "")
 	oldPIDs, begun := suite.Pids(t, s.nodes[0]), time.Now()
 	s.nodes[0].Must("reload", "shop")
-	// Streams that had stayed for the drain time would have been cut.
-	expectCleanEnd(t, idle)
-	expectCleanEnd(t, ticking)
+	expectCutBetweenEvents(t, events)
 	awaitClients(t, c, func(w lab.Answer) bool { return !oldPIDs[w.PID] })
 	got := c.Measure(begun, time.Now())
 	if got.Abrupt > 0 || got.MostReconnects != 1 {
@@ -157,7 +155,7 @@ func TestDrainTimeoutKeepsStreamsThatLong(t *testing.T) {
 	}
 }
 
-// An old server passes the close frame on.
+// An old server passes the end on.
 func TestStreamsThroughAnOldServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -204,7 +202,7 @@ func TestWorkerGetsThroughItsQueueOfMessagesBeforeItStops(t *testing.T) {
 	awaitCount(1)
 	s.nodes[0].Must("reload", "shop")
 	err = client.Wait()
-	if err != nil || said.String() != "1012\n" {
+	if err != nil || said.String() != "1006\n" {
 		t.Errorf("the client says %q: %v", said.String(), err)
 	}
 	awaitCount(100)

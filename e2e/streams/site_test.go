@@ -2,6 +2,7 @@ package streams
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -98,12 +99,12 @@ func (s *site) openEvents(t *testing.T, n *lab.Node, query string) *bufio.Reader
 	return events
 }
 
-// expectCleanEnd reads an event stream to its end, which must come between two events.
-func expectCleanEnd(t *testing.T, events io.Reader) {
+// expectCutBetweenEvents reads an event stream to its end, which must be an error without a reset.
+func expectCutBetweenEvents(t *testing.T, events io.Reader) {
 	t.Helper()
 	text, err := io.ReadAll(events)
 	tail := string(text[max(len(text)-12, 0):])
-	if err != nil || tail[len(tail)-2:] != "\n\n" {
+	if !errors.Is(err, io.ErrUnexpectedEOF) || tail[len(tail)-2:] != "\n\n" {
 		t.Errorf("the event stream ends with %q: %v", tail, err)
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/url"
 	"strconv"
 	"time"
@@ -17,7 +18,7 @@ type Event struct {
 	Node     string   `json:"node"`               // the server that saw it
 	Text     string   `json:"text"`               // what has happened, and why
 	Finding  string   `json:"finding,omitempty"`  // links a finding to its `resolved` event
-	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change, or `failover`
+	Code     string   `json:"code,omitempty"`     // `replaced` or `cut` for a worker, `released` or `refused` for a change, or `failover`
 	Release  uint64   `json:"release,omitempty"`  // with `released`: the release of the last app
 	Nodes    []string `json:"nodes,omitempty"`    // the servers named in its finding
 	Run      *JobRun  `json:"run,omitempty"`      // for a job
@@ -26,11 +27,20 @@ type Event struct {
 // Values of Event.Code.
 const (
 	EventReplaced = "replaced"
+	EventCut      = "cut"
 	EventReleased = "released"
 	EventRefused  = "refused"
 	EventFailover = "failover"
 	EventUpdated  = "updated"
 )
+
+// DescribeCut says that so many clients of a worker have outlasted its drain.
+func DescribeCut(count int) string {
+	if count == 1 {
+		return "1 open request or connection was cut, as it outlasted drain_timeout"
+	}
+	return fmt.Sprintf("%d open requests or connections were cut, as they outlasted drain_timeout", count)
+}
 
 // IsRecurring reports whether events of this kind can be so frequent that an overview shows only each app's latest.
 func (e Event) IsRecurring() bool {

@@ -215,6 +215,7 @@ type NodeProgress struct {
 
 	StoppedFor uint64 `json:"stopped_for,omitempty"` // the last release for which a serving worker had to stop first
 	CutFor     uint64 `json:"cut_for,omitempty"`     // the last release for which such a worker still had connections at its drain's end
+	Cut        int    `json:"cut,omitempty"`         // how many requests and connections were cut for the wanted release
 }
 
 // LogLine is one line of a worker's output.

@@ -167,6 +167,9 @@ func (c *localController) releaseProgress(app spec.App, slots []supervisor.Statu
 			p.SetStandby(s.Busy.Standby, s.Busy.Cause)
 		}
 		p.StoppedFor, p.CutFor = max(p.StoppedFor, s.StoppedFor), max(p.CutFor, s.CutFor)
+		if s.CutFor == app.Release {
+			p.Cut += s.Cut
+		}
 	}
 	if reason := c.canaryFailure(app, slots); reason != "" {
 		p.State, p.Error = api.StateFailed, reason

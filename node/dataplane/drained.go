@@ -2,11 +2,11 @@ package dataplane
 
 import (
 	"context"
-	"os"
 	"slices"
 	"time"
 
 	"meshnode/node/dataplane/carried"
+	"meshnode/node/dataplane/drain"
 	"meshnode/node/host/procfs"
 	"meshnode/node/supervisor"
 )
@@ -61,8 +61,66 @@ func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
 	waitWhile(ctx, func() bool { return p.HasQueuedBefore(begun) })
 }
 
-// Drained implements supervisor.Router.
-func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
+// Drain implements supervisor.Router.
+func (r *routes) Drain(ctx context.Context, w supervisor.Worker, d supervisor.Departure) (cut int) {
+	app, clients := r.cluster.State().Apps.Get(w.App), workerClients{r, w}
+	plan := drain.Drain{Clients: clients, Start: d.Start, Deadline: d.Deadline, IsOwnTime: app.KeepsStreams()}
+	if d.StopsFirst {
+		return plan.FinishFirst(ctx, d.Door)
+	}
+	d.Door.Close()
+	if plan.IsOwnTime && r.cluster.Draining.Load() && time.Until(d.Deadline) > maxStopHold {
+		clients.EndStreams(time.Now().Add(maxStopHold), time.Now().Add(supervisor.DrainLimit))
+	}
+	return plan.Finish(ctx, d.Linger)
+}
+
+// maxStopHold is how long streams stay on a node that stops. The rest of its time is for ending them.
+const maxStopHold = supervisor.DrainLimit - drain.LateSpread
+
+// workerClients implements drain.Clients, for this process and the previous ones.
+type workerClients struct {
+	routes *routes
+	worker supervisor.Worker
+}
+
+func (c workerClients) ask(kind orderKind) []reply {
+	o := order{Kind: kind, App: c.worker.App, Worker: c.worker.ID}
+	return append(carried.Ask[reply](c.routes.opts.Folder, o), c.routes.plane.carryOut(o))
+}
+
+// ListOpen takes for a connection whatever no process knows as a request or stream. The picker also counts what an adopted worker has had.
+func (c workerClients) ListOpen() (open drain.Open) {
+	r, w := c.routes, c.worker
+	isSharing := r.Proxy.Listeners.Shares(w.App, w.ID) // so its last connections are not reported yet
+	replies, requests := c.ask(listOpen), 0
+	for _, reply := range replies {
+		open.Answers = append(open.Answers, reply.Answers...)
+		open.Streams += reply.Streams
+		open.Staying += reply.Staying
+		requests += reply.Requests
+	}
+	open.Connections = max(r.Balancer.Picker(w.App).Open(w.ID)-open.Streams-requests, 0)
+	isUnheard := len(replies) == 1 && carried.IsMarked(r.opts.Folder, w.ID)
+	if isSharing || isUnheard {
+		open.Connections = max(open.Connections, 1)
+	}
+	return open
+}
+
+func (c workerClients) EndStreams(start, deadline time.Time) {
+	c.routes.plane.tell(order{Kind: endStreams, App: c.worker.App, Worker: c.worker.ID, Start: start, Deadline: deadline})
+}
+
+func (c workerClients) Cut() (failed int) {
+	for _, reply := range c.ask(cutRequests) {
+		failed += reply.Cut
+	}
+	return failed
+}
+
+func (c workerClients) Drained(ctx context.Context) error {
+	r, w := c.routes, c.worker
 	p := r.Balancer.Picker(w.App)
 	look := time.NewTicker(drainLook)
 	defer look.Stop()
@@ -90,56 +148,3 @@ func (p *Plane) AwaitPeerStreams(ctx context.Context) (left int64) {
 
 // HasPeerStreams reports whether other servers have request streams open to this one.
 func (p *Plane) HasPeerStreams() bool { return p.requests.peerStreams.Load() > 0 }
-
-// Marks are the workers that a successor may not take for drained.
-type Marks struct {
-	plane *Plane
-	files map[string]*os.File
-}
-
-// Mark marks the workers that connections cross this process to. It is called before the successor looks.
-func (p *Plane) Mark() *Marks {
-	m := &Marks{p, make(map[string]*os.File)}
-	for _, id := range p.Balancer.Held() {
-		f, err := carried.Lock(p.opts.Folder, id)
-		if err != nil {
-			p.log.Warn("a worker may end before the connections that cross the former binary", "worker", id, "err", err)
-			continue
-		}
-		m.files[id] = f
-	}
-	return m
-}
-
-// markLook is how often it is looked whose connections are over.
-const markLook = 200 * time.Millisecond
-
-// Carried returns once no connection crosses this process any more, or ctx ends (then its error). The access logs are complete by then.
-func (m *Marks) Carried(ctx context.Context) error {
-	look := time.NewTicker(markLook)
-	defer look.Stop()
-	defer m.plane.requests.closeLogsAndPages()
-	defer m.keep(nil)
-	// New streams come first, because they move on to the other two counts.
-	for m.plane.Proxy.HasNewStreams() || m.plane.Proxy.Crossing() > 0 || m.plane.requests.peerStreams.Load() > 0 {
-		m.handleResetRequests()
-		m.keep(m.plane.Balancer.Held())
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// keep takes the marks off all other workers.
-func (m *Marks) keep(held []string) {
-	for id, f := range m.files {
-		if !slices.Contains(held, id) {
-			_ = os.Remove(f.Name())
-			f.Close()
-			delete(m.files, id)
-		}
-	}
-}

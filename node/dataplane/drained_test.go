@@ -34,7 +34,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		drained := make(chan error, 1)
-		go func() { drained <- r.Drained(ctx, w) }()
+		go func() { drained <- workerClients{r, w}.Drained(ctx) }()
 		for range round % 50 { // varies when the report meets the check
 			runtime.Gosched()
 		}
@@ -47,7 +47,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 		}
 	}
 	r.load(w, nodeipc.Load{Shut: true})
-	if err := r.Drained(t.Context(), w); err != nil {
+	if err := (workerClients{r, w}).Drained(t.Context()); err != nil {
 		t.Error(err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/balancer/proxy/relay"
 	"meshnode/mesh/mux"
 	"meshnode/node/cluster"
 )
@@ -46,8 +45,8 @@ type pausedPeer struct {
 
 // PeerLost sends a silent peer's safe requests elsewhere, and starts the wait of its other connections.
 func (p *Pauses) PeerLost(peer string, isUnreachable bool) {
-	p.plane.Proxy.DropStreams(peer)
-	p.plane.requests.engine.AvoidPeer(peer)
+	p.plane.tell(order{Kind: avoidPeer, Peer: peer})
+	p.plane.closeFormerIdle()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	paused := p.peers[peer]
@@ -106,14 +105,13 @@ func (p *Pauses) PeerRejoined(peer string, isNewProcess bool) {
 
 // ResetOutbound resets the connections that lead to a peer.
 func (p *Pauses) ResetOutbound(peer string) {
-	p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag.Outbound })
-	p.plane.requests.engine.ResetPeer(peer)
+	p.plane.tell(order{Kind: resetOutbound, Peer: peer})
 }
 
 // ResetAll resets the connections to and from all peers.
 func (p *Pauses) ResetAll() {
 	for peer := range p.plane.cluster.Members() {
-		p.plane.Proxy.CutPeer(peer, func(relay.Tag) bool { return true })
+		p.plane.tell(order{Kind: resetPeer, Peer: peer})
 	}
 }
 
@@ -174,18 +172,18 @@ func (p *Pauses) expirePauses(now time.Time) (toCall []string, isAnyPaused bool)
 	for peer, paused := range p.peers {
 		switch waited := now.Sub(paused.since); {
 		case waited > pauseTimeout, waited > cluster.StallTimeout && len(paused.services) == 0:
-			p.plane.Proxy.CutPeer(peer, func(relay.Tag) bool { return true })
+			p.plane.tell(order{Kind: resetPeer, Peer: peer})
 			delete(p.peers, peer)
 			continue
 		case waited > cluster.StallTimeout && !paused.isReset:
 			paused.isReset = true
-			p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return !paused.services[tag.App] })
+			p.plane.tell(order{Kind: resetPeer, Peer: peer, Spare: paused.services})
 		case waited > cluster.StallTimeout-lastCallTime && now.Sub(paused.calledAt) > 2*lastCallTime:
 			paused.calledAt, toCall = now, append(toCall, peer)
 		}
 		for app, earliest := range paused.failoverAt {
 			if !now.Before(earliest) && p.plane.hasHealthyInstance(app) {
-				p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag == relay.Tag{App: app, Outbound: true} })
+				p.plane.tell(order{Kind: resetSessions, Peer: peer, App: app})
 				delete(paused.failoverAt, app)
 			}
 		}

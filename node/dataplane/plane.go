@@ -142,7 +142,7 @@ func Open(opts Options) (*Plane, error) {
 	p.openEngines(kept, relayEngine)
 	p.learner = newLearner(p.base)
 	p.routes = newRoutes(p.base, p.learner, p.kept[1])
-	p.routes.inherited = p.kept[0]
+	p.routes.inherited, p.routes.plane = p.kept[0], p
 	p.requests.startEngine(p, relayEngine)
 	p.learner.hasListeningWorker = p.routes.hasListeningWorker
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: opts.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload,
@@ -195,8 +195,12 @@ func (p *Plane) Run(ctx context.Context) {
 // watchApps applies each app's balancing settings, limits and HTTP routes. Changes take effect with the next connection.
 func (p *Plane) watchApps(ctx context.Context) {
 	for c := range p.cluster.Store.Watch(ctx) {
-		if p.applyRollouts(p.lastConfig.Swap(c), c) {
+		previous := p.lastConfig.Swap(c)
+		if p.applyRollouts(previous, c) {
 			continue
+		}
+		if previous != nil && len(c.ChangedApps(previous)) > 0 {
+			p.closeFormerIdle()
 		}
 		limits := make(map[string]proxy.Gate, c.Apps.Len()+1)
 		limits[""] = p.sharedGate(c)

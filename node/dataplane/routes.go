@@ -27,6 +27,7 @@ const window = 4
 // routes tells the data path which workers there are, and answers their listen calls.
 type routes struct {
 	base
+	plane     *Plane
 	learner   *learner
 	shared    *sharedSockets
 	inherited *keptSockets

@@ -9,17 +9,9 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/mesh"
+	"meshnode/node/dataplane/drain"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
-)
-
-const (
-	// aloneSpread is the time for the streams of an app's only worker, because all its visitors wait meanwhile.
-	aloneSpread = 500 * time.Millisecond
-	// lateSpread is the longest time for streams that have stayed until their app's own drain_timeout.
-	lateSpread = 15 * time.Second
-	// maxStopHold is how long streams stay on a node that stops. The rest of its time is for ending them.
-	maxStopHold = supervisor.DrainLimit - lateSpread
 )
 
 // TendStreams measures and ends streams until ctx is done, which must be after the node has drained.
@@ -39,33 +31,6 @@ func (p *Plane) TendStreams(ctx context.Context) {
 	}
 }
 
-// StartEndingStreams implements supervisor.Drainer.
-func (r *routes) StartEndingStreams(w supervisor.Worker, deadline time.Time) {
-	app, start := r.cluster.State().Apps.Get(w.App), time.Now()
-	switch {
-	case app.KeepsStreams() && r.cluster.Draining.Load() && deadline.Sub(start) > maxStopHold:
-		start, deadline = start.Add(maxStopHold), start.Add(supervisor.DrainLimit)
-	case app.KeepsStreams():
-		return
-	case app.Alone():
-		deadline = start.Add(aloneSpread)
-	}
-	r.Balancer.Picker(w.App).DrainStreams(w.ID, start, deadline)
-}
-
-// EndLateStreams implements supervisor.Drainer.
-func (r *routes) EndLateStreams(w supervisor.Worker) time.Duration {
-	app, now := r.cluster.State().Apps.Get(w.App), time.Now()
-	spread := min(spec.Seconds(app.Timeouts.Drain)/2, lateSpread)
-	if app.Alone() {
-		spread = min(spread, aloneSpread)
-	}
-	if !app.KeepsStreams() || !r.Balancer.Picker(w.App).DrainStreams(w.ID, now, now.Add(spread)) {
-		return 0
-	}
-	return spread
-}
-
 // EndForwardedStreams begins to end the streams of the matching apps that this node has passed to peers, because it has been
 // stopping since stopStart.
 func (p *Plane) EndForwardedStreams(match func(app string) bool, stopStart time.Time) {
@@ -77,7 +42,7 @@ func (p *Plane) EndForwardedStreams(match func(app string) bool, stopStart time.
 		}
 		limit := min(spec.Seconds(app.WithDefaults().Timeouts.Drain), supervisor.DrainLimit)
 		start, deadline := now, stopStart.Add(limit)
-		lateStart := deadline.Add(-min(limit/4, lateSpread))
+		lateStart := deadline.Add(-min(limit/4, drain.LateSpread))
 		if app.KeepsStreams() && lateStart.After(now) {
 			start = lateStart
 		}

@@ -46,6 +46,7 @@ func explainExit(p *workerProcess, exit process.Exit) process.Exit {
 // in the goroutine of the worker's slot, which sets p.retired when the supervisor stops the worker.
 func describeExit(p *workerProcess) Exit {
 	e := Exit{Worker: p.Worker, AppID: p.spec.Account.AppID, Code: p.exit.Code(), Signal: p.exit.SignalName(), Reason: p.exit.String()}
+	e.Cut = int(p.cut.Load())
 	switch {
 	case p.retired != nil && p.retired.reason != "":
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason

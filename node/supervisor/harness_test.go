@@ -69,7 +69,7 @@ var roles = map[string]string{
 // router is a fake Router that writes down what it is told, in order.
 type router struct {
 	poke    chan struct{}
-	hold    chan struct{} // Drained waits for its close, if there is one
+	hold    chan struct{} // Drain waits for its close, if there is one
 	tie     time.Duration
 	clients atomic.Pointer[[]string] // the client addresses of all apps
 	// refuse has port 3000 be another program's.
@@ -101,25 +101,23 @@ func (r *router) now(string) []string {
 func (r *router) Route(w Worker)                     { r.note("route", w) }
 func (r *router) AwaitQueue(context.Context, Worker) {}
 
-func (r *router) StartEndingStreams(Worker, time.Time) {}
-
-func (r *router) EndLateStreams(Worker) time.Duration { return 0 }
-
 func (r *router) TimeSinceStreamed(Worker) (time.Duration, bool) { return 0, false }
 
 func (r *router) Unroute(w Worker) { r.note("unroute", w) }
 func (r *router) Ended(w Worker)   { r.note("ended", w) }
-func (r *router) Drained(ctx context.Context, w Worker) error {
+func (r *router) Drain(ctx context.Context, w Worker, d Departure) int {
+	d.Door.Close()
 	r.note("drain", w)
 	if r.hold == nil {
-		return nil
+		return 0
 	}
 	select {
 	case <-r.hold:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+	case <-time.After(time.Until(d.Deadline)):
+		return 1
 	}
+	return 0
 }
 
 func (r *router) Listen(w Worker, q nodeipc.Query) nodeipc.Reply {

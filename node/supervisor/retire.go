@@ -2,9 +2,7 @@ package supervisor
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 	"time"
 
@@ -13,9 +11,9 @@ import (
 
 // retire ends a worker without losing a connection: it leaves the routing first, then its connections finish, then it is told to end,
 // and what is left at the deadline is killed.
-func (s *Supervisor) retire(sl *slot, p *workerProcess, served bool) {
+func (s *Supervisor) retire(sl *slot, p *workerProcess, served bool, how Departure) {
 	if served && p.retired.drain != drainNever {
-		s.drain(p)
+		s.drain(p, how)
 	}
 	p.removeFromRouting()
 	if isClosed(p.done) || isClosed(s.frozen) {
@@ -58,50 +56,6 @@ func (s *Supervisor) stopProcess(p *workerProcess, limit time.Duration) {
 		p.remark("meshnode: killed: it was told to stop, and did not end in time; see stop_signal and kill_timeout")
 		s.meter.count(metricKilled, 1)
 		p.process.Kill()
-	}
-}
-
-// drain waits until the worker's connections are done, its process has ended, the deadline has passed or the node must hurry.
-func (s *Supervisor) drain(p *workerProcess) {
-	wanted, cancelWanted := context.WithCancel(context.Background())
-	defer cancelWanted()
-	s.wg.Go(func() {
-		select {
-		case <-p.done:
-		case <-p.abortDrain:
-		case <-s.hurry:
-		case <-s.drained:
-		case <-s.frozen:
-		case <-wanted.Done():
-		}
-		cancelWanted()
-	})
-	deadline := time.Now().Add(p.spec.Times.Drain)
-	ctx, cancel := context.WithDeadline(wanted, deadline)
-	defer cancel()
-	if p.Channel != nil { // after half of the time, connections that are kept and not used are let go too
-		defer time.AfterFunc(p.spec.Times.Drain/2, func() { _ = p.Channel.Drain() }).Stop()
-	}
-	// The requests that wait in the node were accepted too, and this may be the app's last worker.
-	queued, cancelQueued := context.WithTimeout(ctx, p.spec.Times.Drain/2)
-	defer cancelQueued()
-	s.o.Router.AwaitQueue(queued, p.Worker)
-	if p.removeFromRouting(); p.Channel != nil {
-		_ = p.Channel.Drain()
-	}
-	s.o.Router.StartEndingStreams(p.Worker, deadline)
-	err := s.o.Router.Drained(ctx, p.Worker)
-	if err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return
-	}
-	late, cancelLate := context.WithTimeout(wanted, s.o.Router.EndLateStreams(p.Worker))
-	defer cancelLate()
-	if late.Err() != nil || s.o.Router.Drained(late, p.Worker) != nil {
-		s.meter.count(metricDrainExpired, 1)
-		status := p.slot.snapshot()
-		if status.Worker == p.ID && status.Replacing != 0 {
-			p.slot.cutFor.Store(status.StoppedFor)
-		}
 	}
 }
 

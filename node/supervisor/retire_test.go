@@ -27,7 +27,7 @@ func TestWhatEndsADrain(t *testing.T) {
 				want = 40 * time.Second // more than half of the drain time
 				time.AfterFunc(want, func() { end(p) })
 			}
-			s.sup.drain(p)
+			s.sup.drain(p, Departure{})
 			s.want(name, time.Since(begun), want)
 		})
 	}

@@ -11,10 +11,11 @@ type routingState struct {
 	mu        sync.Mutex
 	router    Router
 	routed    bool
-	suspended bool // while unhealthy, quiet or on standby
+	suspended bool // while unhealthy, quiet, paused or on standby
 	unhealthy bool
 	quiet     bool // its heartbeat is overdue
 	standby   bool // healthy, but must not serve, like a database replica
+	paused    bool // it drains, and may yet go on serving
 	removed   bool
 
 	unfitReason atomic.Pointer[string] // why the worker is unhealthy, for its Status
@@ -61,9 +62,16 @@ func (p *workerProcess) setQuiet(quiet bool) {
 	p.syncRouter()
 }
 
+func (p *workerProcess) setPaused(paused bool) {
+	p.routing.mu.Lock()
+	defer p.routing.mu.Unlock()
+	p.routing.paused = paused
+	p.syncRouter()
+}
+
 // syncRouter routes or suspends the worker according to its flags. The caller must hold p.routing.mu.
 func (p *workerProcess) syncRouter() {
-	suspend := p.routing.unhealthy || p.routing.quiet || p.routing.standby
+	suspend := p.routing.unhealthy || p.routing.quiet || p.routing.standby || p.routing.paused
 	switch {
 	case p.routing.removed:
 	case suspend && p.routing.routed:

@@ -25,8 +25,8 @@ type slot struct {
 	logs   *logs.Slot
 	rest   inactiveEntry
 
-	memory policy.Memory // the monitor owns it
-	cutFor atomic.Uint64 // see Status.CutFor
+	memory policy.Memory              // the monitor owns it
+	cut    atomic.Pointer[cutClients] // see Status.CutFor
 
 	formerPage atomic.Pointer[formerPage] // set from a stop-first replacement until a worker is ready
 
@@ -113,6 +113,9 @@ func (s *slot) handle(e slotEvent) {
 	}
 	for e != nil {
 		e = s.perform(s.advance(e))
+	}
+	if s.state.phase == phaseStopping {
+		s.limitLingering(0)
 	}
 	s.publish()
 }

@@ -126,12 +126,12 @@ func (a retireAction) runIn(s *slot) slotEvent {
 	s.serving.CompareAndSwap(p, nil)
 	p.updateRecord(func(r *workerRecord) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
 	served := p.loadRecord().Ready // even an unrouted worker may have open connections
-	next := s.state.pending
+	next, how := s.state.pending, s.planDeparture(p)
 	s.sup.wg.Go(func() {
 		if served {
 			p.recordFormerPage(next)
 		}
-		s.sup.retire(s, p, served)
+		s.sup.retire(s, p, served, how)
 	})
 	return nil
 }

@@ -221,6 +221,7 @@ type Exit struct {
 	Reason  string // Reason is how it ended and why, in words.
 	Cause   ExitCause
 	Started time.Time
+	Cut     int // Cut is how many requests and connections had not finished when it had to stop.
 }
 
 // ExitCause says who has ended a worker. The zero value means that it was told to end, for a reason of the operator's.
@@ -234,12 +235,24 @@ type ExitCause struct {
 type Drainer interface {
 	// AwaitQueue blocks until the requests that now wait in the node for the worker's app have a target, or the context ends.
 	AwaitQueue(ctx context.Context, w Worker)
-	// StartEndingStreams asks the clients of the worker's streams to reconnect before the deadline, unless its app keeps them that long.
-	StartEndingStreams(w Worker, deadline time.Time)
-	// EndLateStreams does so for the streams that were kept, and returns how long that takes; 0 if there are none.
-	EndLateStreams(w Worker) time.Duration
-	// Drained blocks until the worker has no open connection, or the context ends (then it returns the context's error).
-	Drained(ctx context.Context, w Worker) error
+	// Drain blocks until the worker has no client that is worth waiting for, and returns how many requests it has cut. If the context ends
+	// first, it leaves them as they are, unless the cause is context.DeadlineExceeded.
+	Drain(ctx context.Context, w Worker, d Departure) (cut int)
+}
+
+// Departure describes the drain of a worker.
+type Departure struct {
+	Start, Deadline time.Time
+	StopsFirst      bool            // new clients wait until it has ended
+	Linger          context.Context // until it ends, a successor serves beside the worker, which is in nobody's way
+	Door            Door
+}
+
+// Door lets new clients through to a worker that drains.
+type Door interface {
+	Pause()
+	Resume()
+	Close() // for good
 }
 
 // Router is what the supervisor needs of the routing.
@@ -291,6 +304,7 @@ type Status struct {
 	// had clients then.
 	StoppedFor uint64 `json:"StoppedFor,omitempty"`
 	CutFor     uint64 `json:"-"`
+	Cut        int    `json:"-"` // how many
 	// ServingPID is the process that runs the app: PID, or behind a launcher one of its descendants.
 	ServingPID int `json:"-"`
 	Trouble

@@ -237,7 +237,9 @@ func statusOf(all []*slot) []Status {
 	out := make([]Status, len(all))
 	for i, sl := range all {
 		out[i] = sl.snapshot()
-		out[i].CutFor = sl.cutFor.Load()
+		if cut := sl.cut.Load(); cut != nil {
+			out[i].CutFor, out[i].Cut = cut.release, cut.count
+		}
 		out[i].ServingPID = sl.findServingPID(out[i].PID)
 		p := sl.serving.Load()
 		if p == nil {

@@ -40,11 +40,19 @@ type workerProcess struct {
 	rec   atomic.Pointer[workerRecord] // state saved for the next node process
 	recMu sync.Mutex                   // serializes updates of rec
 
+	retirement
+	exited chan struct{} // closed after the process has exited and exit is set
+	done   chan struct{} // closed when all descendants are gone and the output is stored
+	exit   process.Exit
+}
+
+// retirement is the state of a worker's drain.
+type retirement struct {
 	retired    *retireAction // set once it is being stopped; owned by the slot's goroutine
 	abortDrain chan struct{}
-	exited     chan struct{} // closed after the process has exited and exit is set
-	done       chan struct{} // closed when all descendants are gone and the output is stored
-	exit       process.Exit
+	linger     context.Context // see Departure
+	endLinger  context.CancelFunc
+	cut        atomic.Int64 // see Exit
 }
 
 func (s *slot) newWorker(r workerRecord) *workerProcess {
@@ -52,9 +60,11 @@ func (s *slot) newWorker(r workerRecord) *workerProcess {
 	p := &workerProcess{spec: spec, sup: s.sup, slot: s, number: r.Number, marker: r.Marker, started: r.Started,
 		Worker: Worker{ID: r.ID, App: s.app, Slot: s.index, Release: spec.Release, Mode: spec.Mode, Serves: spec.Serves, Addr: r.Addr,
 			Header: spec.Account.Header, Checks: newChecks(spec), Reports: r.ReportsLoad},
-		routing:    routingState{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
-		health:     policy.Health{Fall: spec.Health.Fall, Rise: spec.Health.Rise},
-		abortDrain: make(chan struct{}, 1), exited: make(chan struct{}), done: make(chan struct{})}
+		routing: routingState{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
+		health:  policy.Health{Fall: spec.Health.Fall, Rise: spec.Health.Rise},
+		exited:  make(chan struct{}), done: make(chan struct{})}
+	p.abortDrain = make(chan struct{}, 1)
+	p.linger, p.endLinger = context.WithCancel(context.Background())
 	// Uncaught holds the addresses that the app tried to bind itself. The node serves them, unless the app ignores $PORT (Alone).
 	if u := spec.Uncaught; u != nil && !u.Alone {
 		p.Uncaught = u.Addrs

@@ -106,6 +106,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	}
 	order := replacementOrder(app, s.Slot, slots)
 	if w.isSharedFileInUse(app, s.Slot) {
+		w.plane.Supervisor.EndLingering(app.Name)
 		return // the old worker's exit triggers another round
 	}
 	if isSlotExclusive(c, s, slots) {

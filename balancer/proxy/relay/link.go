@@ -13,15 +13,14 @@ const turnReads = 16
 // link is one pair: flows[i] moves from sides[i] to the other.
 type link struct {
 	seat
-	tag       Tag
-	filter    Filter // may be nil
-	isEndHeld bool   // see shouldHoldEnd
-	sides     [2]side
-	flows     [2]flow
-	tell      func(Cause)
-	said      func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
-	used      int64  // when a byte moved last, on the loop's clock
-	spoke     int64  // when one of the second side did
+	filterState
+	tag   Tag
+	sides [2]side
+	flows [2]flow
+	tell  func(Cause)
+	said  func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
+	used  int64  // when a byte moved last, on the loop's clock
+	spoke int64  // when one of the second side did
 }
 
 // flow is one direction.
@@ -38,7 +37,7 @@ type flow struct {
 }
 
 func newLink(p Pair) *link {
-	k := &link{seat: seat{slot: -1, peer: p.Peer}, tag: p.Tag, filter: p.Filter, tell: p.Over, said: p.Said}
+	k := &link{seat: seat{slot: -1, peer: p.Peer}, tag: p.Tag, filterState: filterState{filter: p.Filter}, tell: p.Over, said: p.Said}
 	k.sides[0] = side{Side: p.A, writable: true}
 	k.sides[1] = side{Side: p.B, writable: true}
 	return k
@@ -126,10 +125,11 @@ func (k *link) move(l *Loop) (more bool, err error) {
 		}
 		more = more || m
 	}
-	if k.isEndHeld && !k.shouldHoldEnd() {
-		k.isEndHeld, more = false, true
+	if k.filter == nil {
+		return more, nil
 	}
-	return more, nil
+	hasWork, err := k.followFilter(l)
+	return more || hasWork, err
 }
 
 // unheard ends the direction i if that is only because its reader takes nothing any more. What that side has said before is still passed on, such as the
@@ -153,31 +153,22 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 	f, src, dst := &k.flows[i], &k.sides[i], &k.sides[1-i]
 	for range turnReads {
 		if clear, err := l.flush(f, dst, &k.used); err != nil || !clear {
-			if src.failed {
+			if src.failed && !k.isLeaving(i) {
 				err = errFailed // what waits would reach nobody who could be answered
 			}
 			return false, err
 		}
 		if f.done {
-			if src.failed { // a reset behind the end
+			if src.failed && !k.isLeaving(i) { // a reset behind the end
 				return false, errFailed
 			}
 			return false, nil
 		}
-		if f.ended && i == 0 && k.shouldHoldEnd() {
-			return false, k.holdEnd(l)
-		}
 		if f.ended {
-			if err := k.conclude(l, f, dst); err != nil {
+			isHeld, err := k.passEnd(l, i)
+			if isHeld || err != nil {
 				return false, err
 			}
-			continue
-		}
-		hasInserted, err := k.writeInsert(l, i)
-		if err != nil {
-			return false, err
-		}
-		if hasInserted {
 			continue
 		}
 		if !src.readable || i == 0 && k.filter != nil && !k.filter.MayReadA() {
@@ -196,7 +187,7 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 			}
 		case errors.Is(err, unix.EAGAIN):
 			src.readable = false
-		case errors.Is(err, io.EOF) && !src.deaf:
+		case errors.Is(err, io.EOF) && !src.deaf, k.isLeaving(i) && !dst.deaf:
 			f.ended = true
 			if len(f.left) == 0 {
 				l.give(f)
@@ -210,6 +201,9 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 }
 
 func (k *link) noteEnd(i int) {
+	if i == 1 && k.filter != nil {
+		k.filter.NoteEndOfB()
+	}
 	if i == 1 && k.said != nil {
 		k.said()
 		k.said = nil
@@ -298,7 +292,7 @@ func (k *link) copy(l *Loop, i int) error {
 	if len(b) == 0 {
 		return err
 	}
-	if src.Layer == nil && dst.Layer == nil && (k.filter == nil || i == 0) { // a filter must see all that the second side sends
+	if src.Layer == nil && dst.Layer == nil && k.filter == nil { // a filter must see all bytes
 		if f.full = f.full + 1; len(b) < len(buf) {
 			f.full = 0
 		}

@@ -16,6 +16,7 @@ type requestInfo struct {
 	closeAfter bool      // close the client connection after the response
 	isSafe     bool      // GET, HEAD or OPTIONS
 	isStream   bool      // it will probably get a WebSocket or an event stream
+	subscribes bool      // it asks for events, and will reconnect
 	readOnly   bool      // GET, HEAD or OPTIONS without a body
 	queue      queueInfo // flow control state from a forwarding peer
 	upgrade    []byte    // protocols offered in the Upgrade header, or nil
@@ -70,6 +71,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	}
 	x.subject.SetHost(r.Host)
 	x.info.session.unwrapRequest(r, fromPeer)
+	x.info.subscribes = subscribes(r)
 	x.info.isStream = x.opensStream(r)
 	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores
 	x.req.reset(&r.Message, r.Body, true)

@@ -121,6 +121,9 @@ func (x *exchange) handlePeerError(up *upstream, resp *http1.Response) bool {
 		x.fail(refuseBusy())
 		return true
 	}
+	if x.client.shard.now()-x.rec.sentAt > 2*balancer.ReadyTimeout { // longer than a peer looks for a worker, so one has had to stop
+		x.restartAttempt()
+	}
 	up.exch, x.up, x.rec.sentAt = nil, nil, 0 // no worker received the request
 	c, busy := x.client, string(refused) == refusedBusy
 	if c.shard.putIdleOrClose(up); busy {
@@ -246,8 +249,11 @@ func (x *exchange) sendHeaders(resp *http1.Response, header, data, rest []byte) 
 }
 
 func (x *exchange) forwardBody(b []byte) bool {
-	if x.stream != nil {
-		return x.forwardStream(b)
+	if x.socket != nil {
+		return x.forwardTunnel(b)
+	}
+	if x.events != nil {
+		return x.forwardEvents(b)
 	}
 	data, rest, refusal := x.resp.reframeAndCompress(b, x.client.shard.frameBuf)
 	if refusal != nil {

@@ -8,19 +8,33 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-const eventStreamType = "text/event-stream"
+const (
+	eventStreamType = "text/event-stream"
+	commentChunk    = "2\r\n:\n\r\n"
+)
 
-// openStream is the state of an exchange whose response stays open: an event stream, or a WebSocket on an HTTP/2 stream.
-type openStream struct {
-	record   *balancer.Stream
-	socket   *webSocket // nil for an event stream
-	wantsEnd bool
-	closedAt time.Duration // when the WebSocket's client got the close frame; 0 before
+// quietTime is for how long the event stream of a POST must be silent until it no longer counts as a request.
+const quietTime = 5 * time.Second
+
+// eventStream is the state of an exchange whose response is one.
+type eventStream struct {
+	record           *balancer.Stream // nil while it counts as a request
+	startAt, eventAt time.Time
+	endBy            time.Time // zero until it is to end
 }
 
 // opensStream reports whether a request will probably get a stream. Engine.IO's handshake decides on which worker its WebSocket will be.
 func (x *exchange) opensStream(r *http1.Request) bool {
-	return isWebSocket(r.Upgrade) || x.info.session.isHandshake || bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
+	return isWebSocket(r.Upgrade) || x.info.session.isHandshake || x.info.subscribes ||
+		bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
+}
+
+// subscribes reports whether a request asks for events in the way of a client that reconnects: EventSource, or MCP since 2026-07-28.
+func subscribes(r *http1.Request) bool {
+	if string(r.Method) == "GET" {
+		return bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
+	}
+	return string(getHeader(&r.Message, "mcp-method")) == "subscriptions/listen"
 }
 
 func isWebSocket(upgrade []byte) bool { return http1.Is(upgrade, "websocket") }
@@ -31,128 +45,98 @@ func (x *exchange) isPinned() bool {
 	return x.site.Cookie || session.byAddress || session.mcpID != "" || session.owner != "" && !session.isEngineIO
 }
 
-// watchWebSocket returns nil for another protocol. first is what the worker has sent with its response.
-func (x *exchange) watchWebSocket(resp *http1.Response, first []byte) *webSocket {
-	if !isWebSocket(resp.Upgrade) {
-		return nil
-	}
-	socket := &webSocket{}
-	socket.frames.scan(first, false)
-	end := socket.end
-	if x.client.isStream() {
-		x.stream = &openStream{socket: socket}
-		end = x.newEndFunc()
-	}
-	socket.stream = x.claim.BecomeStream(balancer.StreamInfo{Now: time.Now(), End: end, IsPinned: x.isPinned()})
-	return socket
-}
-
 // watchEvents follows the response if it is an event stream. It must be called once x.resp is set up, and before any of the body.
 func (x *exchange) watchEvents(resp *http1.Response) {
 	if resp.Status != 200 || x.resp.in == http1.FixedLength || x.resp.done || !x.claimed ||
 		!bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte(eventStreamType)) {
 		return
 	}
-	// The next such request would look like any other, so this one must go on counting against it.
-	if !x.info.readOnly && !x.info.isStream {
-		return
+	now := time.Now()
+	x.events = &eventStream{startAt: now, eventAt: now}
+	if getHeader(&resp.Message, "content-encoding") == nil {
+		x.resp.events = &eventScanner{}
 	}
-	info := balancer.StreamInfo{Now: time.Now(), IsEvents: true, IsAnnounced: x.info.isStream, IsPinned: x.isPinned()}
-	if x.info.readOnly && getHeader(&resp.Message, "content-encoding") == nil {
-		info.End = x.newEndFunc()
-	}
-	x.stream, x.resp.events = &openStream{record: x.claim.BecomeStream(info)}, &eventScanner{}
-}
-
-// newEndFunc returns a function that ends the exchange's stream, and that any goroutine may call.
-func (x *exchange) newEndFunc() func() {
-	c, gen := x.client, x.gen
-	return func() {
-		c.shard.loop.Run(func() {
-			if x.gen != gen || x.stream == nil {
-				return
-			}
-			x.stream.wantsEnd = true
-			if x.stream.socket != nil {
-				x.stream.socket.wantsEnd.Store(true)
-			}
-			x.tryEndStream()
-		})
+	// Otherwise the next such request would look like any other, so this one must go on counting against it.
+	if x.info.readOnly || x.info.isStream {
+		x.recordEvents()
 	}
 }
 
-// isWaitingForTurn is webSocket.MayReadA for a WebSocket on an HTTP/2 stream.
-func (x *exchange) isWaitingForTurn() bool {
-	if x.stream == nil || x.stream.socket == nil || !x.stream.socket.stream.IsPaced() || !x.client.sock.Readable() {
-		return false
-	}
-	c, gen := x.client, x.gen
-	return !x.stream.socket.takeTurn(func() {
+// recordEvents makes the event stream known to the picker.
+func (x *exchange) recordEvents() {
+	c, gen, s := x.client, x.gen, x.events
+	end := func(deadline time.Time) {
 		c.shard.loop.Run(func() {
 			if x.gen == gen {
-				c.wake()
+				s.endBy = deadline
+				x.tryEndEvents()
 			}
 		})
-	})
+	}
+	s.record = x.claim.BecomeStream(balancer.StreamInfo{Now: s.startAt, End: end, IsEvents: true, IsAnnounced: x.info.subscribes,
+		IsPinned: x.isPinned()})
+	s.record.NoteEvent(s.eventAt)
 }
 
-// passTunnelEnd tells the worker that the client has ended, unless the worker has yet to reach the client's close frame.
-func (x *exchange) passTunnelEnd() {
-	if x.stream == nil || !x.stream.socket.IsClosing() {
-		_ = x.up.tcpSocket().CloseWrite() // any error recurs on the next read
+// tendEvents is called at each tick. It reports whether the exchange goes on.
+func (x *exchange) tendEvents() bool {
+	s, now := x.events, time.Now()
+	if s.record == nil && (now.Sub(s.eventAt) >= quietTime || now.Sub(s.startAt) >= balancer.FinishTime) {
+		x.recordEvents()
 	}
+	return x.tryEndEvents()
 }
 
-// forwardStream is forwardBody for a stream.
-func (x *exchange) forwardStream(b []byte) bool {
-	if x.stream.socket != nil {
-		b = b[:x.stream.socket.PassFromB(b)]
-	} else {
-		x.stream.record.NoteSent(time.Now())
-	}
+// forwardEvents is forwardBody for an event stream.
+func (x *exchange) forwardEvents(b []byte) bool {
 	data, rest, refusal := x.resp.reframeAndCompress(b, x.client.shard.frameBuf)
 	if refusal != nil {
 		x.abortResponse()
 		return false
 	}
+	s, now := x.events, time.Now()
+	if x.resp.events.takeEvent() {
+		s.eventAt = now
+	}
+	if s.record != nil {
+		s.record.NoteSent(now)
+		s.record.NoteEvent(s.eventAt)
+	}
 	x.pinNewSession()
-	return x.sendToClient(data, rest) && x.tryEndStream()
+	return x.sendToClient(data, rest) && x.tryEndEvents()
 }
 
 // pinNewSession keeps an event stream in place whose first event has begun a session of MCP.
 func (x *exchange) pinNewSession() {
-	if x.stream != nil && x.stream.record != nil && x.resp.wrapper != nil && x.resp.wrapper.hasFoundID {
-		x.stream.record.Pin()
+	if x.events != nil && x.events.record != nil && x.resp.wrapper != nil && x.resp.wrapper.hasFoundID {
+		x.events.record.Pin()
 	}
 }
 
-// tryEndStream ends a stream that should end, if it is between two messages. It reports whether the exchange goes on.
-func (x *exchange) tryEndStream() bool {
-	s := x.stream
-	switch {
-	case !s.wantsEnd:
-		return true
-	case s.socket != nil:
-		frame := s.socket.TakeInsert()
-		if frame == nil {
-			return true
-		}
-		s.closedAt = x.client.shard.now()
-		return x.sendToClient(frame, nil)
-	case !x.resp.events.isBetweenEvents():
+// tryEndEvents ends an event stream that should end, if it is between two events or overdue. It reports whether the exchange goes on.
+func (x *exchange) tryEndEvents() bool {
+	endBy := x.events.endBy
+	if endBy.IsZero() || !x.resp.events.isBetweenEvents() && time.Now().Before(endBy) {
 		return true
 	}
-	var tail []byte
-	if x.resp.out == http1.Chunked {
-		tail = []byte(http1.LastChunk + http1.LastLine)
+	// Firefox gives a page the response only with its first byte. Without one, the request would fail, which the client of MCP does not retry.
+	if x.resp.sent == 0 && x.resp.events != nil && x.resp.out == http1.Chunked && !x.sendToClient([]byte(commentChunk), nil) {
+		return false
 	}
-	x.resp.done, x.up.noReuse = true, true
-	x.info.closeAfter = x.info.closeAfter || x.client.shard.engine.draining.Load()
-	return x.sendToClient(tail, nil)
+	x.cutResponse()
+	return false
 }
 
-func (s *openStream) isOverdue(now time.Duration) bool {
-	return s != nil && s.closedAt > 0 && now-s.closedAt >= closeTimeout
+// cutResponse ends a response so that its client sees an error, as after a crash. A missing last chunk does that without a reset, which
+// could destroy what the client has not read yet.
+func (x *exchange) cutResponse() {
+	c := x.client
+	if c.isStream() || x.resp.out != http1.Chunked {
+		c.sock.Close(true)
+		return
+	}
+	x.abort()
+	c.close(false)
 }
 
 // eventScanner tells whether an event stream is between two events. An empty line ends one, and a line ends with CR, LF or both.
@@ -160,6 +144,7 @@ type eventScanner struct {
 	isAfterCR bool
 	inEvent   bool // a field has begun since the last empty line
 	inLine    bool
+	hasEvent  bool // a field has begun since the caller has cleared this
 }
 
 // scan does nothing for a nil scanner.
@@ -174,6 +159,7 @@ func (s *eventScanner) scan(b []byte) {
 		switch {
 		case !isEnd:
 			s.inEvent, s.inLine = s.inEvent || !s.inLine && c != ':', true // a comment, as for a heartbeat, begins no event
+			s.hasEvent = s.hasEvent || s.inEvent
 			next := bytes.IndexAny(b, "\r\n")
 			if next < 0 {
 				return
@@ -188,4 +174,14 @@ func (s *eventScanner) scan(b []byte) {
 	}
 }
 
-func (s *eventScanner) isBetweenEvents() bool { return !s.inEvent && !s.inLine }
+func (s *eventScanner) isBetweenEvents() bool { return s == nil || !s.inEvent && !s.inLine }
+
+// takeEvent reports whether more than comments has come since the last call. A nil scanner cannot tell them apart.
+func (s *eventScanner) takeEvent() bool {
+	if s == nil {
+		return true
+	}
+	hasEvent := s.hasEvent
+	s.hasEvent = false
+	return hasEvent
+}

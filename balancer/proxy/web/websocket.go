@@ -9,13 +9,19 @@ import (
 	"meshnode/balancer/proxy/relay"
 )
 
-// closeFrame has the code 1012, Service Restart (IANA's registry of WebSocket close codes). Clients such as graphql-ws reconnect on it.
-const closeFrame = "\x88\x02\x03\xf4"
+// closeFrame is what the worker gets in the client's place: the code 1012, Service Restart, behind a mask of zeros (RFC 6455, 5.5.1).
+const closeFrame = "\x88\x82\x00\x00\x00\x00\x03\xf4"
 
-// closeTimeout is how long a WebSocket may stay open after the close frame. An overloaded worker needs seconds to read the client's answer.
-const closeTimeout = 30 * time.Second
+const (
+	// silenceTimeout is how long an ending WebSocket waits for a client that does nothing, as a phone in a pocket.
+	silenceTimeout = 5 * time.Second
+	// closeTimeout is how long the worker then has to answer closeFrame. An overloaded one needs seconds to get to it.
+	closeTimeout = 30 * time.Second
+	// endInterval is how often an ending WebSocket looks at these times, and lullInterval how often for a lull.
+	endInterval, lullInterval = 100 * time.Millisecond, 5 * time.Millisecond
+)
 
-// frameScanner finds the gaps between the messages that a worker sends on a WebSocket (RFC 6455, 5.2 and 5.4).
+// frameScanner finds the gaps between the messages of one direction of a WebSocket (RFC 6455, 5.2 and 5.4).
 type frameScanner struct {
 	header       [14]byte
 	headerLen    int
@@ -76,83 +82,163 @@ func (s *frameScanner) startPayload() {
 	s.hasClosed = s.hasClosed || opcode == opcodeClose
 }
 
-// webSocket counts the messages of a WebSocket, and closes it between two of them. The client answers the close frame, and the worker then
-// closes the connection. So all that the client has sent arrives. It implements relay.Filter.
+// webSocket counts the messages of a WebSocket, and ends it between two of them. The client gets the end of the connection without a close
+// frame, as in a crash, and all that it has sent still arrives. The worker then gets closeFrame. It implements relay.Filter.
 type webSocket struct {
-	stream  *balancer.Stream
-	frames  frameScanner
-	isMuted bool        // the client has the close frame
-	hold    *time.Timer // ends the wait for a turn; nil before the first
+	stream               *balancer.Stream
+	fromClient, toClient frameScanner
+	rhythm               rhythm
+	wake                 func()      // has the owner call Advance or MayReadA; any goroutine may call it
+	timer                *time.Timer // calls wake; nil before it is needed
 
-	wantsEnd atomic.Bool
-	handle   atomic.Pointer[relay.Handle] // nil on an HTTP/2 stream
+	deadline       atomic.Pointer[time.Time]    // for the client; nil until the WebSocket is to end
+	handle         atomic.Pointer[relay.Handle] // nil on an HTTP/2 stream
+	stage          relay.Stage
+	activeAt       time.Time // while it ends: the last progress of the client
+	lullBy         time.Time // when it stops waiting for a lull
+	hasWorkerEnded bool
 }
 
 // Attach implements relay.Filter.
 func (w *webSocket) Attach(h relay.Handle) {
+	w.wake = h.Wake
 	w.handle.Store(&h)
-	if w.wantsEnd.Load() {
-		w.end()
+	if w.isEnding() {
+		h.Wake()
 	}
 }
 
 // end may be called on any goroutine.
-func (w *webSocket) end() {
-	w.wantsEnd.Store(true)
+func (w *webSocket) end(deadline time.Time) {
+	w.deadline.Store(&deadline)
 	h := w.handle.Load()
 	if h != nil {
 		h.Wake()
 	}
 }
 
-// MayReadA implements relay.Filter.
-func (w *webSocket) MayReadA() bool {
-	return !w.stream.IsPaced() || w.takeTurn(w.handle.Load().Wake)
+func (w *webSocket) isEnding() bool { return w.deadline.Load() != nil }
+
+func (w *webSocket) wakeAfter(d time.Duration) {
+	if w.timer == nil {
+		w.timer = time.AfterFunc(d, w.wake)
+		return
+	}
+	w.timer.Reset(d)
 }
 
-// takeTurn reports whether the client's next messages may go to its overloaded worker. If not, wake is called when to ask again.
-func (w *webSocket) takeTurn(wake func()) bool {
-	mayRead, retryAfter := w.stream.TakeTurn(time.Now(), wake)
-	switch {
-	case mayRead:
-	case w.hold == nil:
-		w.hold = time.AfterFunc(retryAfter, wake)
-	default:
-		w.hold.Reset(retryAfter)
+// MayReadA implements relay.Filter. It holds the messages that an overloaded worker cannot take yet.
+func (w *webSocket) MayReadA() bool {
+	if !w.stream.IsPaced() || w.isEnding() {
+		return true
+	}
+	mayRead, retryAfter := w.stream.TakeTurn(time.Now(), w.wake)
+	if !mayRead {
+		w.wakeAfter(retryAfter)
 	}
 	return mayRead
 }
 
 // NoteFromA implements relay.Filter.
-func (w *webSocket) NoteFromA() { w.stream.NoteReceived() }
+func (w *webSocket) NoteFromA(b []byte) {
+	w.stream.NoteReceived()
+	w.fromClient.scan(b, false)
+	now := time.Now()
+	w.rhythm.noteClient(now)
+	if w.isEnding() {
+		w.noteProgress(now)
+	}
+}
 
 // PassFromB implements relay.Filter.
 func (w *webSocket) PassFromB(b []byte) int {
-	w.stream.NoteSent(time.Now())
-	if w.isMuted {
-		w.frames.scan(b, false)
+	now := time.Now()
+	w.stream.NoteSent(now)
+	if w.stage != relay.StageOpen {
+		w.toClient.scan(b, false)
 		return 0
 	}
-	n := w.frames.scan(b, w.wantsEnd.Load())
-	if w.frames.hasClosed {
+	w.rhythm.noteWorker()
+	if !w.isEnding() {
+		return w.toClient.scan(b, false)
+	}
+	w.noteProgress(now)
+	// A worker that never rests is stopped at its next gap. Otherwise this may be the reply that the lull has waited for.
+	n := w.toClient.scan(b, now.After(w.lullBy) && w.isClientAtRest())
+	if w.toClient.hasClosed {
 		return len(b)
+	}
+	if n < len(b) {
+		w.stage = relay.StageShut
+		w.toClient.scan(b[n:], false)
 	}
 	return n
 }
 
-// IsClosing implements relay.Filter. A library may close its socket when the client's ends, although it still has that client's messages
-// in a queue, as ws has with compression. Its own close frame shows that it has got through them.
-func (w *webSocket) IsClosing() bool { return w.isMuted && !w.frames.hasClosed }
+func (w *webSocket) noteProgress(now time.Time) {
+	if w.activeAt.IsZero() {
+		w.lullBy = now.Add(min(w.deadline.Load().Sub(now)/2, maxLullWait))
+	}
+	w.activeAt = now
+}
 
-// TakeInsert implements relay.Filter.
+func (w *webSocket) mayShut(now time.Time) bool {
+	if !w.isClientAtRest() || !w.toClient.isBetweenMessages() {
+		return false
+	}
+	return w.rhythm.isLull(now) || now.After(w.lullBy)
+}
+
+// isClientAtRest is false while the client is in the middle of a message, and once it has begun to close by itself.
+func (w *webSocket) isClientAtRest() bool {
+	return w.fromClient.isBetweenMessages() && !w.fromClient.hasClosed
+}
+
+// NoteEndOfB implements relay.Filter. A peer has ended the WebSocket, or the worker has, and a sleeping client must not keep it.
+func (w *webSocket) NoteEndOfB() {
+	deadline := time.Now().Add(closeTimeout)
+	w.deadline.CompareAndSwap(nil, &deadline)
+	w.hasWorkerEnded = true
+}
+
+// Advance implements relay.Filter.
+func (w *webSocket) Advance() relay.Stage {
+	if !w.isEnding() {
+		return relay.StageOpen
+	}
+	now, deadline := time.Now(), *w.deadline.Load()
+	if w.activeAt.IsZero() {
+		w.noteProgress(now)
+	}
+	switch {
+	case w.stage >= relay.StageAbandoned:
+		if now.Sub(w.activeAt) >= closeTimeout {
+			w.stage = relay.StageOverdue
+		}
+	case now.After(deadline), now.Sub(w.activeAt) >= silenceTimeout && !w.hasWorkerEnded:
+		w.stage = relay.StageAbandoned
+	case w.hasWorkerEnded, w.mayShut(now):
+		w.stage = relay.StageShut
+	}
+	if w.stage == relay.StageOpen && now.Before(w.lullBy) {
+		w.wakeAfter(lullInterval)
+	} else {
+		w.wakeAfter(endInterval)
+	}
+	return w.stage
+}
+
+// TakeInsert implements relay.Filter. After half a frame, the worker would take closeFrame for the rest of it.
 func (w *webSocket) TakeInsert() []byte {
-	if !w.wantsEnd.Load() || w.isMuted || w.frames.hasClosed || !w.frames.isBetweenMessages() {
+	if w.stage == relay.StageOpen || w.hasWorkerEnded || !w.isClientAtRest() {
 		return nil
 	}
-	w.isMuted = true
-	h := w.handle.Load()
-	if h != nil {
-		time.AfterFunc(closeTimeout, h.Reset)
-	}
+	w.fromClient.hasClosed = true
 	return []byte(closeFrame)
+}
+
+// IsClosing implements relay.Filter. A library may close its socket when the client's ends, although it still has that client's messages
+// in a queue, as ws has with compression. Its own close frame shows that it has got through them.
+func (w *webSocket) IsClosing() bool {
+	return w.stage != relay.StageOpen && w.fromClient.hasClosed && !w.toClient.hasClosed
 }

@@ -6,8 +6,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"meshnode/balancer"
+	"meshnode/balancer/proxy/relay"
 )
 
 func appendFrame(b []byte, first byte, size int) []byte {
@@ -38,39 +41,81 @@ func drawMessages(r *rand.Rand) (frames []byte, gaps []int) {
 	return frames, gaps
 }
 
-func TestCloseFrameComesAtTheNextGapBetweenMessages(t *testing.T) {
+func newTestSocket() *webSocket {
+	return &webSocket{stream: balancer.PickResult{}.BecomeStream(balancer.StreamInfo{}), wake: func() {}}
+}
+
+func TestWebSocketEndsAtTheNextGapBetweenMessages(t *testing.T) {
 	for seed := range uint64(300) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		frames, gaps := drawMessages(r)
-		socket := &webSocket{stream: balancer.PickResult{}.BecomeStream(balancer.StreamInfo{})}
-		askAt := r.IntN(len(frames))
-		var got []byte
-		for at := 0; at < len(frames); {
-			if at == askAt {
-				socket.end()
-				got = append(got, socket.TakeInsert()...)
+		synctest.Test(t, func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 1))
+			frames, gaps := drawMessages(r)
+			socket, askAt := newTestSocket(), r.IntN(len(frames))
+			var got []byte
+			for at := 0; at < len(frames); {
+				if at == askAt {
+					socket.end(time.Now().Add(time.Minute))
+					socket.Advance()
+					time.Sleep(2 * maxLullWait)
+				}
+				next := min(at+1+r.IntN(1<<r.IntN(17)), len(frames))
+				if at < askAt {
+					next = min(next, askAt)
+				}
+				got, at = append(got, frames[at:][:socket.PassFromB(frames[at:next])]...), next
+				socket.Advance()
 			}
-			next := min(at+1+r.IntN(1<<r.IntN(17)), len(frames))
-			if at < askAt {
-				next = min(next, askAt)
+			i, _ := slices.BinarySearch(gaps, askAt)
+			if !bytes.Equal(got, frames[:gaps[i]]) || socket.Advance() != relay.StageShut {
+				t.Fatalf("seed %d: asked at %d, the client has %d bytes, and the gaps are %v", seed, askAt, len(got), gaps)
 			}
-			got = append(got, frames[at:][:socket.PassFromB(frames[at:next])]...)
-			got, at = append(got, socket.TakeInsert()...), next
-		}
-		i, _ := slices.BinarySearch(gaps, askAt)
-		if !bytes.Equal(got, slices.Concat(frames[:gaps[i]], []byte(closeFrame))) {
-			t.Fatalf("seed %d: asked at %d, the client has %d bytes, and the gaps are %v", seed, askAt, len(got), gaps)
-		}
+		})
 	}
 }
 
-func TestWorkersOwnCloseFrameIsNotFollowedByAnother(t *testing.T) {
-	socket := &webSocket{stream: balancer.PickResult{}.BecomeStream(balancer.StreamInfo{})}
-	own := appendFrame(nil, 0x88, 2)
+func TestWorkersOwnCloseFrameIsNotCut(t *testing.T) {
+	socket, own := newTestSocket(), appendFrame(nil, 0x88, 2)
 	socket.PassFromB(own[:3])
-	socket.end()
-	if socket.PassFromB(own[3:]) != 1 || socket.TakeInsert() != nil {
-		t.Error("the worker's close frame is cut, or followed by another")
+	socket.end(time.Now().Add(time.Minute))
+	if socket.Advance() != relay.StageOpen || socket.PassFromB(own[3:]) != 1 {
+		t.Error("the worker's close frame is cut")
+	}
+}
+
+func TestHalfAMessageOfTheClientGetsNoCloseFrameAsItsRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		socket := newTestSocket()
+		socket.NoteFromA(appendFrame(nil, 0x81, 20)[:10])
+		socket.end(time.Now().Add(time.Minute))
+		before := socket.Advance()
+		time.Sleep(silenceTimeout)
+		if before != relay.StageOpen || socket.Advance() != relay.StageAbandoned || socket.TakeInsert() != nil || socket.IsClosing() {
+			t.Errorf("the stages are %d and %d, or the worker gets a frame", before, socket.stage)
+		}
+	})
+}
+
+func TestLullIsBetweenTheReplyAndTheNextMessage(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		pause, silence     time.Duration
+		isAnswered, isLull bool
+	}{
+		{100 * ms, ms, false, false}, {100 * ms, ms, true, true}, {100 * ms, 20 * ms, false, true}, {100 * ms, 90 * ms, true, false},
+		{100 * ms, 150 * ms, true, false}, {100 * ms, 3 * time.Second, true, true},
+		{time.Minute, 200 * ms, false, false}, {time.Minute, 50 * time.Second, false, true}, {time.Minute, time.Minute, true, false},
+	} {
+		var r rhythm
+		start := time.Now()
+		r.noteClient(start)
+		r.noteClient(start.Add(c.pause - ms))
+		r.noteClient(start.Add(c.pause)) // the same burst
+		if c.isAnswered {
+			r.noteWorker()
+		}
+		if r.isLull(start.Add(c.pause+c.silence)) != c.isLull {
+			t.Errorf("wrong for %+v", c)
+		}
 	}
 }
 

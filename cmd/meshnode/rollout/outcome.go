@@ -50,8 +50,14 @@ func (o Outcome) Text() string {
 	case o.Outcome == Unchanged:
 		return o.App + ": unchanged"
 	}
-	if slices.ContainsFunc(o.Nodes, func(n api.NodeProgress) bool { return n.CutFor != 0 && n.CutFor == o.Release }) {
-		return describeRunning(o) + "; the previous worker's last connections were cut, as they outlasted drain_timeout"
+	cut := 0
+	for _, n := range o.Nodes {
+		if n.CutFor != 0 && n.CutFor == o.Release {
+			cut += max(n.Cut, 1) // a server of 837473bd does not count
+		}
+	}
+	if cut > 0 {
+		return describeRunning(o) + "; " + api.DescribeCut(cut)
 	}
 	return describeRunning(o)
 }

@@ -7,33 +7,42 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
 const markPrefix = "carried-"
 
-// markPath returns the path of a worker's first mark; further marks add a suffix. A mark is a file that a replaced node process keeps
+// markName returns the name of a worker's first mark; further marks add a suffix. A mark is a file that a replaced node process keeps
 // locked while it still relays connections to the worker.
-func markPath(folder, worker string) string {
+func markName(worker string) string {
 	sum := sha256.Sum256([]byte(worker))
-	return filepath.Join(folder, "run", markPrefix+hex.EncodeToString(sum[:8]))
+	return markPrefix + hex.EncodeToString(sum[:8])
+}
+
+// listFiles is no glob, because the name of the data folder may have a bracket.
+func listFiles(folder, prefix string) (paths []string) {
+	dir := filepath.Join(folder, "run")
+	entries, _ := os.ReadDir(dir) // without the folder, there is no previous process
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), prefix) {
+			paths = append(paths, filepath.Join(dir, entry.Name()))
+		}
+	}
+	return paths
 }
 
 // IsMarked reports whether a previous process still has connections to a worker.
 func IsMarked(folder, worker string) bool {
-	return anyLocked(markPath(folder, worker) + "*")
+	return anyLocked(listFiles(folder, markName(worker)))
 }
 
 // Sweep removes the marks left by killed processes.
-func Sweep(folder string) { anyLocked(filepath.Join(folder, "run", markPrefix+"*")) }
+func Sweep(folder string) { anyLocked(listFiles(folder, markPrefix)) }
 
-// anyLocked reports whether any matching file is locked, and removes the unlocked ones.
-func anyLocked(pattern string) bool {
-	paths, err := filepath.Glob(pattern)
-	if err != nil {
-		return false
-	}
+// anyLocked reports whether any of the files is locked, and removes the unlocked ones.
+func anyLocked(paths []string) bool {
 	locked := false
 	for _, path := range paths {
 		f, err := os.Open(path)
@@ -55,7 +64,7 @@ const maxMarks = 64
 
 // Lock marks a worker until the returned file is closed.
 func Lock(folder, worker string) (*os.File, error) {
-	first := markPath(folder, worker)
+	first := filepath.Join(folder, "run", markName(worker))
 	path := first
 	for i := 1; i < maxMarks; {
 		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -89,9 +98,8 @@ func isAtPath(f *os.File, path string) bool {
 }
 
 // RequestReset asks previous processes to reset their connections to a worker by setting each mark's size to 1, which works on a full disk.
-func RequestReset(folder, worker string) error {
-	marks, err := filepath.Glob(markPath(folder, worker) + "*")
-	for _, path := range marks {
+func RequestReset(folder, worker string) (err error) {
+	for _, path := range listFiles(folder, markName(worker)) {
 		if truncErr := os.Truncate(path, 1); !errors.Is(truncErr, os.ErrNotExist) {
 			err = errors.Join(err, truncErr)
 		}

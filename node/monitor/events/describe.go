@@ -166,6 +166,15 @@ func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	return e
 }
 
+// DescribeCut returns the event for the clients that a worker still had when it was stopped. Text is empty without any.
+func DescribeCut(x supervisor.Exit, node string) api.Event {
+	if x.Cut == 0 {
+		return api.Event{}
+	}
+	text := fmt.Sprintf("%s/%d on %s had to stop: %s", x.App, x.Slot, node, api.DescribeCut(x.Cut))
+	return api.Event{Kind: "worker", Code: api.EventCut, App: x.App, Severity: api.SeverityWarning, Text: text}
+}
+
 // DescribeExit returns the event for a worker's exit. Text is empty if an operator stopped the worker.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)

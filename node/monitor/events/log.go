@@ -34,7 +34,7 @@ func groupOf(e api.Event) group {
 	if e.Run != nil { // so that failed runs never evict a job's last success
 		return group{e.App, e.Run.Outcome}
 	}
-	if e.Code == api.EventReplaced { // so that crashes never evict the reason for a replacement
+	if e.Code == api.EventReplaced || e.Code == api.EventCut { // so that crashes never evict these
 		return group{e.App, e.Code}
 	}
 	return group{e.App, e.Kind}

@@ -14,3 +14,8 @@ func (c *Channel) AllowExit() error {
 
 // AllowExit calls Channel.AllowExit for every process of the worker.
 func (f *Family) AllowExit() error { return f.each((*Channel).AllowExit) }
+
+// CutClients has all processes of the worker reset their clients' connections in a moment. Its server.close() would wait for them.
+func (f *Family) CutClients() error {
+	return f.each(func(c *Channel) error { return c.send(plain{Cmd: cmdPreload, Act: "cut"}) })
+}

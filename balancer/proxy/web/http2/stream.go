@@ -204,6 +204,13 @@ func (s *Stream) WrongProtocol() bool {
 	return !s.conn.in.gotSettings && s.conn.err != nil && !errors.Is(s.conn.err, net.ErrClosed)
 }
 
+// CloseWrite ends the server's direction of a WebSocket.
+func (s *Stream) CloseWrite() {
+	if s.conn.streams[s.id] != nil && s.out.phase == phaseBody {
+		s.sendBody(nil, true)
+	}
+}
+
 // Close detaches the handler and calls its Gone method. A complete response is still delivered.
 func (s *Stream) Close(reset bool) {
 	switch {

@@ -1,7 +1,7 @@
 'use strict';
 // What meshnode says to every process alike, over whichever channel.
 const { accepts } = require('./accepts.cjs');
-const { drain, part, came, end } = require('./leave.cjs');
+const { drain, part, came, cut, end } = require('./leave.cjs');
 const counter = require('./count.cjs');
 const facts = require('./facts.cjs');
 const { actAsTCP } = require('./pair.cjs');
@@ -19,6 +19,7 @@ function hear(message, handle, send, reporter) {
     else if (message.act === 'ping') send(pong);
     else if (message.act === 'drain') drain();
     else if (message.act === 'part') part();
+    else if (message.act === 'cut') cut();
     else if (message.act === 'end') end();
     else if (message.act === 'adopt') accepts.adopt();
     return true;

@@ -72,6 +72,13 @@ function part() {
   ask();
 }
 
+// cut ends the connections that have outlasted the drain, once the app's handler of the stop signal has had a moment to say goodbye.
+function cut() {
+  setTimeout(() => {
+    for (const socket of process._getActiveHandles()) if (socket.server) socket.destroy();
+  }, 300).unref();
+}
+
 // end has nothing of meshnode's keep the process alive any more, once it was told to end: neither the servers, to which nobody comes, nor the channel. It
 // stays open all the same, for an app that says something to its parent at the very end, or takes its loss for a reason to leave at once.
 function end() {
@@ -123,4 +130,4 @@ function closing(headers) {
 // came notes a connection that came by another server.
 function came(handle) { forwarded.set(handle, parted); }
 
-module.exports = { drain, part, follow, came, end, hurry, servers };
+module.exports = { drain, part, follow, came, cut, end, hurry, servers };

@@ -1,0 +1,132 @@
+package drain
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// patience is how long visitors wait for requests of which none finishes.
+	patience = time.Second
+	// maxPause is how long they wait for several requests that overlap, or for a worker that has a queue of messages.
+	maxPause = 10 * time.Second
+	// hurriedSpread is the time for all streams to end while visitors wait.
+	hurriedSpread = 500 * time.Millisecond
+	// hurriedLook is lookInterval while they wait.
+	hurriedLook = 20 * time.Millisecond
+)
+
+// Door lets new clients through to the worker, or makes them wait.
+type Door interface {
+	Pause()
+	Resume()
+	// Close is a pause that never ends.
+	Close()
+}
+
+// FinishFirst is Finish for a worker whose successor starts only after it, so that new clients wait. The worker goes on serving them for as
+// long as single requests take.
+func (d Drain) FinishFirst(ctx context.Context, door Door) (cut int) {
+	for rest := patience; ctx.Err() == nil; rest *= 2 {
+		door.Pause()
+		pausedAt := time.Now()
+		if d.awaitWhileFinishing(ctx) {
+			break
+		}
+		if !time.Now().Before(d.Deadline) {
+			d.awaitOverlapping(ctx)
+			break
+		}
+		door.Resume()
+		d.serve(ctx, rest, pausedAt)
+	}
+	door.Close()
+	connections := d.ListOpen().Connections // later, a stream that has just ended may look like one
+	if ctx.Err() == nil {
+		d.EndStreams(time.Now(), time.Now().Add(hurriedSpread))
+	}
+	if d.await(ctx, patience) {
+		return 0
+	}
+	if isCalledOff(ctx) {
+		return 0
+	}
+	cut = min(connections, d.ListOpen().Connections) + d.Cut()
+	d.lookUntil(ctx, maxPause, func() bool { return d.ListOpen().Streams == 0 })
+	return cut
+}
+
+// countWork returns how many clients would lose something if the worker stopped now, and how many of them are known to be older than t.
+func (d Drain) countWork(t time.Time) (all, older int) {
+	open := d.ListOpen()
+	if d.IsOwnTime {
+		older = open.Staying
+	}
+	all = older + open.Connections
+	for _, a := range open.Answers {
+		if a.MayResume && a.Age < time.Since(d.Start) { // on a site whose pages subscribe, there is always a new one
+			continue
+		}
+		all++
+		if a.Age > time.Since(t) {
+			older++
+		}
+	}
+	return all, older
+}
+
+// awaitWhileFinishing reports whether all work has finished. It gives up when nothing has for a while.
+func (d Drain) awaitWhileFinishing(ctx context.Context) (isFinished bool) {
+	fewest, _ := d.countWork(d.Start)
+	progressAt := time.Now()
+	d.lookUntil(ctx, maxPause, func() bool {
+		left, _ := d.countWork(d.Start)
+		if left < fewest {
+			fewest, progressAt = left, time.Now()
+		}
+		isFinished = left == 0
+		return isFinished || time.Since(progressAt) >= patience
+	})
+	return isFinished
+}
+
+// awaitOverlapping waits if several new requests are open. They are the site's usual load then, and no pause would ever find none.
+func (d Drain) awaitOverlapping(ctx context.Context) {
+	countNew := func() int {
+		all, older := d.countWork(d.Start)
+		return all - older
+	}
+	if countNew() > 1 {
+		d.lookUntil(ctx, min(maxPause, d.Deadline.Sub(d.Start)), func() bool { return countNew() == 0 })
+	}
+}
+
+// serve returns when another pause is worth trying: after the rest, once the work that has outlasted the last pause is done.
+func (d Drain) serve(ctx context.Context, rest time.Duration, pausedAt time.Time) {
+	restEnd := time.Now().Add(rest)
+	for sleep(ctx, lookInterval) && time.Now().Before(d.Deadline) {
+		all, older := d.countWork(pausedAt)
+		if all == 0 || older == 0 && time.Now().After(restEnd) {
+			return
+		}
+	}
+}
+
+func (d Drain) lookUntil(ctx context.Context, limit time.Duration, isDone func() bool) {
+	end := time.Now().Add(limit)
+	for !isDone() && time.Now().Before(end) {
+		if !sleep(ctx, hurriedLook) {
+			return
+		}
+	}
+}
+
+// sleep reports whether the whole time has passed.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
