@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"math"
 	"sync"
 	"time"
 
@@ -55,9 +54,7 @@ func (n *Node) serveAddresses(ctx context.Context) {
 			reach := n.measureReach()
 			reach.Unserved += n.plane.CountClosedAppPorts() // not part of the verdict: such a port may be at one server's own address
 			reach.IsDrained = n.cluster.State().IsDrained(n.s.Node)
-			if n.visitors.Load().HasLostLink() {
-				reach.Unserved = math.MaxUint8
-			}
+			reach.HasLostLink = n.visitors.Load().HasLostLink()
 			n.addresses.SetReach(reach)
 			next, changed = time.After(reachInterval), nil
 		}

@@ -1,67 +1,100 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"meshnode/mesh"
 	"meshnode/node/address"
+	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
 const maxUnservedNames = 3
 
-// maxLinkedServers is the largest cluster in which every server has the load records (per-app worker status) of all others. In a larger
-// cluster, a server counts unserved apps only when it cannot reach a majority.
-const maxLinkedServers = 17
+// sight is what a server knows of the cluster's workers.
+type sight struct {
+	records    [][]mesh.AppLoad // of each server that it reaches, sorted by app
+	isMinority bool
+	sampleSize int // how many servers of each app it follows; 0 if it follows all members
+}
+
+// canJudge reports whether an app is down if the records have no worker of it. Beyond the sample it may run where this server does not
+// look, unless the server is cut off from those too.
+func (s sight) canJudge(app *spec.App) bool {
+	hosts := cmp.Or(len(app.Placed), len(app.Placement.Nodes))
+	return s.sampleSize == 0 || s.isMinority || hosts > 0 && hosts <= s.sampleSize
+}
 
 // measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where visitors go.
 func (n *Node) measureReach() address.Reach {
-	reach := n.measureWorkerReach()
+	seen := n.gatherSight()
+	reach := computeReach(n.cluster.State().Apps, seen)
+	// Unlike Supports, Require lets a server that has restarted during a split rank itself as the others do.
+	if n.cluster.Require(feature.ServedSites, "rank servers by their sites") != nil {
+		reach = matchOldVersion(reach, seen)
+	}
 	reach.Unserved += n.plane.CountClosedSitePorts()
 	return reach
 }
 
-func (n *Node) measureWorkerReach() address.Reach {
-	records := [][]mesh.AppLoad{n.plane.Loads.Reported()}
-	members := n.cluster.Members()
-	reachable := 1 // temporary servers do not count towards a majority
-	for name, l := range n.cluster.Gossip.Loads() {
-		if m := members[name]; m.Status == mesh.Alive && !l.Draining {
-			if records = append(records, l.Apps); !m.IsTemporary() {
-				reachable++
-			}
-		}
+// matchOldVersion leaves out what an older server does not count. An app that is down everywhere would send all visitors to that server.
+func matchOldVersion(reach address.Reach, seen sight) address.Reach {
+	if seen.sampleSize > 0 && !seen.isMinority {
+		return address.Reach{}
 	}
-	// Raft also knows the servers that gossip has not seen since this process started.
-	servers := len(n.cluster.PermanentServers())
-	if len(n.cluster.Store.Servers()) > maxLinkedServers {
-		if reachable = 1 + len(n.cluster.PermanentPeers()); 2*reachable > servers {
-			return address.Reach{}
-		}
-	}
-	return computeReach(n.cluster.State().Apps, records, 2*reachable < servers)
+	reach.WithoutDatabase, reach.ServesNone, reach.IsMinority = 0, false, false
+	return reach
 }
 
-// computeReach counts the apps that have clients but no healthy worker. records holds one load record, sorted by app, per reachable server.
+func (n *Node) gatherSight() sight {
+	seen := sight{records: [][]mesh.AppLoad{n.plane.Loads.Reported()}, isMinority: !n.cluster.Store.Status().Quorum}
+	// Raft's list is the same on both sides of a split, and gossip's is not.
+	if size := n.cluster.Gossip.SampleSize(); len(n.cluster.Store.Servers())-1 > size {
+		seen.sampleSize = size
+	}
+	members := n.cluster.Members()
+	for name, l := range n.cluster.Gossip.Loads() {
+		isFresh := l.Link || seen.sampleSize == 0 // a member that is not followed stays alive until gossip fails it
+		if members[name].Status == mesh.Alive && !l.Draining && isFresh {
+			seen.records = append(seen.records, l.Apps)
+		}
+	}
+	return seen
+}
+
+// computeReach counts the apps that have clients but no healthy worker.
 // Learned are ports that an app opened itself, Serves is the check that finds a database's primary, and TierFront means public.
-func computeReach(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Reach {
-	var r address.Reach
+func computeReach(apps spec.Apps, seen sight) address.Reach {
+	r := address.Reach{IsMinority: seen.isMinority}
+	var sites []publicApp
+	lostDatabases := make(map[string]bool) // by project
 	for app := range apps.Pointers() {
 		if app.Stopped || app.Job() || len(app.Listen)+len(app.Learned)+len(app.Web.Hosts)+len(app.Web.Paths) == 0 {
 			continue
 		}
 		replicated := app.Service.Serves != "" && !app.Placement.IsSingle() && len(app.Placement.Nodes) != 1
-		r.Minority = r.Minority || replicated && minority
-		healthy, ready, exists := summarizeWorkers(app.Name, records)
+		r.MayHaveOldPrimary = r.MayHaveOldPrimary || replicated && seen.isMinority
+		healthy, ready, exists := summarizeWorkers(app.Name, seen.records)
+		if !seen.canJudge(app) {
+			healthy, ready = true, true
+		}
+		tier := app.Tier()
+		if tier == spec.TierFront {
+			sites = append(sites, publicApp{project: app.ProjectName(), hasWorker: ready})
+		}
 		switch {
 		case healthy:
 			continue
 		case ready: // hung workers still serve as a last resort, and status already reports them
 			r.Impaired++
 			continue
-		case app.Tier() == spec.TierFront:
+		case tier == spec.TierFront:
 			r.Unserved++
+		case tier == spec.TierData:
+			lostDatabases[findOwningProject(app)] = true
+			r.Impaired++
 		default:
 			r.Impaired++
 		}
@@ -69,6 +102,39 @@ func computeReach(apps spec.Apps, records [][]mesh.AppLoad, minority bool) addre
 			r.Names = append(r.Names, app.Name)
 		}
 	}
+	return judgeSites(r, sites, lostDatabases)
+}
+
+type publicApp struct {
+	project   string
+	hasWorker bool
+}
+
+// findOwningProject returns "" for a database that any app may use.
+func findOwningProject(database *spec.App) string {
+	if !database.IsDatabase() {
+		return database.ProjectName()
+	}
+	id, _ := spec.ParseDatabaseID(database.Env[spec.DatabaseMark]) // the mark is always a record's name
+	return id.Project
+}
+
+// judgeSites adds what the lost databases mean for the sites. A worker without its database only responds with errors.
+func judgeSites(r address.Reach, sites []publicApp, lostDatabases map[string]bool) address.Reach {
+	if len(sites) == 0 {
+		return r
+	}
+	served := 0
+	for _, site := range sites {
+		switch {
+		case site.project != "" && lostDatabases[site.project]:
+			r.WithoutDatabase++
+		case site.hasWorker:
+			served++
+		}
+	}
+	r.IsUseless = served == 0
+	r.ServesNone = r.IsUseless || lostDatabases[""]
 	return r
 }
 

@@ -10,7 +10,7 @@ import (
 
 func (n *Node) newVisitorMonitor() *visitors.Monitor {
 	return visitors.New(visitors.Options{Cluster: n.cluster, MeasureReach: n.measureReach, ListStopped: n.insights.Events.ListStopped,
-		Keys:        n.joiner.Keys.CookieKeys,
+		IsFull: func() bool { return n.plane.IsFull() }, Keys: n.joiner.Keys.CookieKeys,
 		RecordEvent: func(text string) { n.insights.Events.Record(api.Event{Kind: "server", Text: text}) }})
 }
 

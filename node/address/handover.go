@@ -20,22 +20,50 @@ type Reach struct {
 	Unserved int
 	// Impaired counts the internal apps without a ready worker, and the apps whose workers all fail their checks.
 	Impaired int
+	// WithoutDatabase counts the public apps whose project has a database without a ready worker.
+	WithoutDatabase int
 	// Names lists some of these apps for the status output.
 	Names []string
-	// Minority is true if most servers are unreachable and may have promoted another database primary.
-	Minority bool
+	// ServesNone is true if there are public apps, and each lacks a worker or a database that it may need.
+	ServesNone bool
+	// IsUseless is true if that holds even without the databases that belong to no project.
+	IsUseless bool
+	// IsMinority is true while the server has no contact with a majority.
+	IsMinority bool
+	// MayHaveOldPrimary is true if the majority may have promoted another database primary.
+	MayHaveOldPrimary bool
 	// IsDrained is true during the server's maintenance.
 	IsDrained bool
+	// HasLostLink is true if visitors do not reach the server.
+	HasLostLink bool
 }
 
-// penalty packs a Reach for the wire, so it must not change: Unserved in bits 8-15, Impaired in 1-7, Minority or IsDrained in 0.
-// Lower is better.
+// penalty packs a Reach for the wire, where older versions compare it too: ServesNone in bit 15, IsMinority in 14, Unserved and
+// WithoutDatabase in 8-13, Impaired in 1-7, MayHaveOldPrimary or IsDrained in 0. Lower is better.
 type penalty uint16
 
+// MinorityPenalty is above the penalty of every server that serves and has contact with a majority.
+const MinorityPenalty = 1 << 14
+
+const (
+	servesNonePenalty = 1 << 15
+	lostLinkPenalty   = 0xff << 8
+	maxUnserved       = 62 // one more, with the bits above it, would be a lost link
+)
+
 func (r Reach) toPenalty() penalty {
-	packed := penalty(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
-	if r.Minority || r.IsDrained {
+	packed := penalty(min(r.Unserved+r.WithoutDatabase, maxUnserved)<<8 | min(r.Impaired, math.MaxInt8)<<1)
+	if r.MayHaveOldPrimary || r.IsDrained {
 		packed++
+	}
+	if r.IsMinority {
+		packed |= MinorityPenalty
+	}
+	if r.ServesNone {
+		packed |= servesNonePenalty
+	}
+	if r.HasLostLink {
+		packed |= lostLinkPenalty
 	}
 	return packed
 }
@@ -69,6 +97,9 @@ func (h *handover) recordOffer(offered penalty, now time.Time) {
 }
 
 func (h *handover) shouldYield(now time.Time) bool {
+	if h.own == MinorityPenalty { // it serves every app, and a stall of the peer network must reset no connection
+		return false
+	}
 	return h.offered < h.own && now.Sub(h.lastOffer) < messageTTL && h.lastOffer.Sub(h.firstOffer) >= minOfferDuration &&
 		now.Sub(h.worsenedAt) >= yieldDelay
 }

@@ -76,3 +76,33 @@ func TestWorseServerSucceedsAnOwnerThatDiesWhileItYields(t *testing.T) {
 		}
 	}
 }
+
+func TestMinorityNeverOutranksAMajorityThatServes(t *testing.T) {
+	bestFirst := []Reach{{}, {IsDrained: true}, {Impaired: 1000}, {Unserved: 1}, {WithoutDatabase: 2}, {Unserved: 1000, Impaired: 1000},
+		{IsMinority: true}, {IsMinority: true, Unserved: 1000}, {ServesNone: true}, {ServesNone: true, IsMinority: true, Unserved: 1000},
+		{HasLostLink: true}}
+	for i, worse := range bestFirst[1:] {
+		if bestFirst[i].Penalty() >= worse.Penalty() {
+			t.Errorf("%+v is no better than %+v", bestFirst[i], worse)
+		}
+	}
+}
+
+func TestOwnerThatLacksOnlyTheMajorityStays(t *testing.T) {
+	eachNetwork(t, 3, 1, func(n *network) {
+		owner := n.owner(t, 0)
+		owner.handicap = Reach{IsMinority: true}.toPenalty()
+		n.run(3 * yieldDelay)
+		if n.owner(t, 0) != owner {
+			t.Fatal("it has yielded, although it serves every app")
+		}
+		owner.handicap = Reach{IsMinority: true, Impaired: 1}.toPenalty()
+		for _, other := range n.others(owner) {
+			other.handicap = Reach{Unserved: 1}.toPenalty()
+		}
+		n.run(3 * yieldDelay)
+		if n.owner(t, 0) == owner {
+			t.Error("it stays, although it lacks an app")
+		}
+	})
+}

@@ -12,12 +12,13 @@ const (
 	VisitorsDrained  = "drained"
 	VisitorsNoLink   = "no_public_link"
 	VisitorsCutOff   = "cut_off"
+	VisitorsFull     = "full"
 )
 
 // Visitors is a server's own verdict on whether clients should be sent to it.
 type Visitors struct {
-	NoVisitors string   `json:"no_visitors,omitempty"` // why not: `stopping`, `drained`, `no_public_link` or `cut_off`; else missing
-	InDNS      bool     `json:"in_dns,omitempty"`      // the setting `dns` leads to it, or resolvers may still have cached that
+	NoVisitors string   `json:"no_visitors,omitempty"` // why not: `stopping`, `drained`, `no_public_link`, `cut_off` or `full`
+	InDNS      bool     `json:"in_dns,omitempty"`      // the setting `dns` leads to it, or browsers may still have cached that
 	PublicIPs  []string `json:"public_ips,omitempty"`  // the public addresses of its interfaces, one of each family
 }
 

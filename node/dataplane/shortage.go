@@ -43,6 +43,11 @@ func FewDescriptors(node string) (api.Warning, bool) {
 	return api.Warning{}, false
 }
 
+// IsFull reports whether connections were refused at this server's limit within the last minute.
+func (p *Plane) IsFull() bool {
+	return p.Proxy.Shortage(proxy.Descriptors).Times > 0 || p.Proxy.Shortage(proxy.Relays).Times > 0
+}
+
 // shortageWarnings tell of what connections had to do without in the last minute.
 func (p *Plane) shortageWarnings() []api.Warning {
 	var out []api.Warning

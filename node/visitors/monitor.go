@@ -27,6 +27,7 @@ type Options struct {
 	Cluster      *cluster.View
 	MeasureReach func() address.Reach
 	ListStopped  func() []string // the servers that have shut down in order
+	IsFull       func() bool     // whether it has lately refused connections at its limit
 	Keys         func() [][]byte // the first one signs
 	RecordEvent  func(text string)
 }
@@ -40,11 +41,9 @@ type Monitor struct {
 	wakeup     chan struct{}
 
 	// Run owns these:
-	judge                         judge
-	connectedPenalty, lastPenalty uint16 // while it reached most servers
-	penaltySince                  time.Time
-	probed                        map[probeTarget]probeState
-	asked                         map[string]askedReport
+	judge  judge
+	probed map[probeTarget]probeState
+	asked  map[string]askedReport
 }
 
 // snapshot is the result of a round. It is never changed.
@@ -54,6 +53,7 @@ type snapshot struct {
 	reason      string    // why this server should get no visitors; "" if it should
 	namedAt     time.Time // when DNS last named it, as far as it knows
 	hasLostLink bool
+	isIsolated  bool
 	hasRelief   bool // DNS names other servers
 	warnings    []api.Warning
 }
@@ -101,16 +101,17 @@ func (m *Monitor) runRound(ctx context.Context) {
 		hosts = listHosts(view.Members())
 	}
 	m.probePeers(ctx, name, hosts)
-	now, state, f := time.Now(), view.State(), m.gatherFacts()
+	now, state := time.Now(), view.State()
 	next := &snapshot{isJudged: true, namedAt: before.namedAt, report: api.VisitorReport{Apps: sumVersions(state), Index: state.Index}}
 	next.report.Heard, next.report.Silent = m.listHeard(now)
 	hearsNoPeer, isUnprobed := len(next.report.Heard) == 0, now.Sub(m.server.LastProbed()) >= silenceTimeout
+	f := m.gatherFacts(hearsNoPeer, now)
 	var asked []api.VisitorReport
 	if len(m.probed) > 0 && (hearsNoPeer || isUnprobed) || hearsNoPeer && f.toScore() > 0 {
 		asked = m.askPeers(ctx, f.toScore())
 	}
 	f.hasLostLink = before.isJudged && isUnprobed && hasLostLink(view.Node, asked)
-	next.report.Score, next.hasLostLink = f.toScore(), f.hasLostLink
+	next.report.Score, next.hasLostLink, next.isIsolated = f.toScore(), f.hasLostLink, f.isIsolated
 	var others []uint32
 	lags := false
 	for _, r := range append(m.listProbedReports(now), asked...) {
@@ -139,41 +140,35 @@ func sumVersions(state *spec.Cluster) (sum uint32) {
 	return sum
 }
 
-func (m *Monitor) gatherFacts() facts {
+func (m *Monitor) gatherFacts(hearsNoPeer bool, now time.Time) facts {
 	view := m.opts.Cluster
-	f := facts{isStopping: m.isStopping.Load(), isDrained: view.State().IsDrained(view.Node)}
+	f := facts{isStopping: m.isStopping.Load(), isDrained: view.State().IsDrained(view.Node), isOnProbation: m.judge.isOnProbation(now)}
 	if len(view.Members()) < 2 && len(view.PermanentServers()) < 2 { // it has no other server to compare with
 		return f
 	}
-	f.penalty = m.opts.MeasureReach().Penalty()
-	if f.penalty > 0 && m.isInMinority() {
-		f.isCutOff = f.penalty > m.connectedPenalty && len(m.probed) == 0
-		return f
+	reach := m.opts.MeasureReach()
+	f.isFull = m.opts.IsFull()
+	if f.isFull {
+		reach.Unserved++
 	}
-	// Members fail one by one, so only a penalty that has lasted counts as older than a split.
-	if f.penalty != m.lastPenalty {
-		m.lastPenalty, m.penaltySince = f.penalty, time.Now()
-	}
-	if f.penalty < m.connectedPenalty || time.Since(m.penaltySince) > cluster.StallTimeout {
-		m.connectedPenalty = f.penalty
-	}
+	f.penalty = reach.Penalty()
+	// Of two servers, each has as much right to think that the other has died.
+	isOutnumbered := !view.Store.Status().Quorum && m.countExpectedPeers() > 1
+	f.isCutOff = isOutnumbered && len(m.probed) == 0 && reach.IsUseless
+	f.isIsolated = isOutnumbered && len(m.probed) > 0 && hearsNoPeer
 	return f
 }
 
-// isInMinority reports whether more permanent servers are lost without a word than this one reaches.
-func (m *Monitor) isInMinority() bool {
-	view := m.opts.Cluster
-	stopped, reached, lost := m.opts.ListStopped(), 0, 0
+// countExpectedPeers counts the other permanent servers, except those that have stopped or left in order.
+func (m *Monitor) countExpectedPeers() (count int) {
+	view, stopped := m.opts.Cluster, m.opts.ListStopped()
 	for _, s := range view.PermanentServers() {
-		member, _ := view.MemberByID(s.ID) // one that gossip has not seen is lost
-		switch {
-		case s.ID == view.ID || member.Status == mesh.Alive:
-			reached++
-		case member.Status != mesh.Left && !slices.Contains(stopped, member.Name):
-			lost++
+		member, _ := view.MemberByID(s.ID) // one that gossip has not seen is expected
+		if s.ID != view.ID && member.Status != mesh.Left && !slices.Contains(stopped, member.Name) {
+			count++
 		}
 	}
-	return lost > reached
+	return count
 }
 
 func (m *Monitor) recordChange(before, reason string) {
@@ -185,8 +180,10 @@ func (m *Monitor) recordChange(before, reason string) {
 		m.opts.RecordEvent(node + " should get visitors again")
 	case reason == api.VisitorsNoLink:
 		m.opts.RecordEvent(node + " should get no visitors, because its public address does not answer")
+	case reason == api.VisitorsFull:
+		m.opts.RecordEvent(node + " should get no visitors, because it is at its limit on connections")
 	default:
-		m.opts.RecordEvent(node + " should get no visitors, because it cannot reach all apps")
+		m.opts.RecordEvent(node + " should get no visitors, because it cannot reach all apps or most servers")
 	}
 }
 

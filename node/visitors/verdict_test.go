@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"meshnode/mesh"
+	"meshnode/node/address"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/nameserver"
@@ -15,7 +17,7 @@ import (
 
 func TestServerGetsVisitorsUnlessAnotherIsBetter(t *testing.T) {
 	well, drained, lacking := facts{}, facts{isDrained: true}, facts{penalty: 2}
-	alone := facts{penalty: 2, isCutOff: true}
+	alone, full := facts{penalty: 2, isCutOff: true}, facts{penalty: 256, isFull: true}
 	for name, c := range map[string]struct {
 		own    facts
 		others []facts
@@ -30,7 +32,10 @@ func TestServerGetsVisitorsUnlessAnotherIsBetter(t *testing.T) {
 		"it is worse than a drained one":       {lacking, []facts{drained}, api.VisitorsCutOff},
 		"it has lost its link":                 {facts{hasLostLink: true}, []facts{lacking}, api.VisitorsNoLink},
 		"it stops, and is alone":               {facts{isStopping: true}, nil, api.VisitorsStopping},
-		"it is alone, and lacks an app":        {alone, nil, api.VisitorsCutOff},
+		"it is alone, and serves no site":      {alone, nil, api.VisitorsCutOff},
+		"it is the last, and lacks an app":     {facts{penalty: address.MinorityPenalty | 256}, nil, ""},
+		"it is full":                           {full, []facts{well}, api.VisitorsFull},
+		"all are full":                         {full, []facts{full}, ""},
 		"it is alone, and has all apps":        {well, nil, ""},
 		"the majority is no better":            {alone, []facts{lacking}, ""},
 		"its peers are of an older version":    {lacking, nil, ""},
@@ -56,6 +61,55 @@ func TestOnlyPlannedWorkCountsAtOnce(t *testing.T) {
 	}
 	if !slices.Equal(got, []string{"", "", "", "", "", "", api.VisitorsCutOff, "", api.VisitorsDrained}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+// judgeSeconds has a server go through one state a second: '.' is well, 'c' cut off, 'l' without its public link, 'i' isolated, and 'a'
+// well while the others are gone. The result has an 'x' for each second in which it gets no visitors.
+func judgeSeconds(states string) (verdicts string) {
+	j, start := judge{wasWell: true}, time.Unix(1_000_000, 0)
+	for second, state := range states {
+		now, others := start.Add(time.Duration(second)*time.Second), []uint32{0}
+		f := facts{hasLostLink: state == 'l', isIsolated: state == 'i', isOnProbation: j.isOnProbation(now)}
+		if state == 'c' {
+			f.penalty = address.MinorityPenalty
+		}
+		if state == 'i' || state == 'a' {
+			others = nil
+		}
+		if j.decide(f, others, now) == "" {
+			verdicts += "."
+		} else {
+			verdicts += "x"
+		}
+	}
+	return verdicts
+}
+
+func TestFlappingServerStaysOut(t *testing.T) {
+	n := strings.Repeat
+	for name, c := range map[string]struct{ states, want string }{
+		"down for 7 s, up for 3 s": {n("ccccccc...", 9), "..." + n("x", 87)},
+		"its public link":          {n("l.......", 9), n("x", 72)},
+		"both networks":            {"iiii...iiii...", "....xxx....xxx"},
+		"one fault":                {"ccccc" + n(".", 11), "..." + n("x", 11) + ".."},
+		"a second one":             {"l" + n(".", 19) + "l" + n(".", 61), n("x", 10) + n(".", 10) + n("x", 60) + ".."},
+		"one much later":           {"l" + n(".", 609) + "l" + n(".", 11), n("x", 10) + n(".", 600) + n("x", 10) + ".."},
+		"the others are lost":      {"l..aaa", "xxx..."},
+	} {
+		got := judgeSeconds(c.states)
+		if got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestMinorityYieldsToAMajorityThatIsAhead(t *testing.T) {
+	lacksBlog := facts{penalty: address.Reach{Unserved: 1}.Penalty()}
+	majority := api.VisitorReport{Score: lacksBlog.toScore(), Apps: 18, Index: 11}
+	score, counts, _ := compareScore(api.VisitorReport{Score: scoreMinority, Apps: 7, Index: 10}, majority)
+	if !counts || score != majority.Score {
+		t.Errorf("got %d and %v", score, counts)
 	}
 }
 

@@ -126,7 +126,9 @@ func (m *Monitor) publishZone(name string, hosts []host, next *snapshot, now tim
 		m.server.Close()
 		return
 	}
-	own := nameserver.State{Score: next.report.Score, Apps: next.report.Apps, Index: next.report.Index, IsWell: next.reason == ""}
+	own := nameserver.State{Score: next.report.Score, Apps: next.report.Apps, Index: next.report.Index}
+	// An isolated server still names itself, as the only one. But the others must not, in the moment in which its link returns.
+	own.IsWell = next.reason == "" && !next.isIsolated
 	for target, state := range m.probed {
 		own.HasIPv6 = own.HasIPv6 || target.addr.Is6() && state.isHeard(now)
 	}

@@ -26,5 +26,8 @@ const SecretFiles Feature = 17
 // Protection means that servers keep other projects from closed ports, read Web.Callers, and answer api.OpLocalObstacles.
 const Protection Feature = 17
 
+// ServedSites means that a server's penalty tells whether it serves any site, and counts the sites that lack their database.
+const ServedSites Feature = 17
+
 // Supports reports whether a server of this level has the feature.
 func (l Level) Supports(f Feature) bool { return l >= Level(f) }
