@@ -69,6 +69,12 @@ func MayOverlap(app spec.App) bool {
 	})
 }
 
+// MayRunTwice reports whether an app has one worker only for what it keeps in memory, such as sessions or rooms. A second copy on another
+// server then does no harm that outlasts it.
+func MayRunTwice(app spec.App) bool {
+	return MayOverlap(app) && len(app.Bundle.SharedPaths) == 0 && !slices.ContainsFunc(app.Scaling().Clues, isOnDisk)
+}
+
 // StopsFirst reports whether an app's old worker must have ended before its successor begins.
 func StopsFirst(app spec.App) bool { return app.Alone() && !MayOverlap(app) }
 

@@ -69,6 +69,24 @@ func TestFirstWorkerDecidesTheStep(t *testing.T) {
 	}
 }
 
+func TestOnlyAppsLimitedForTheirMemoryMayRunTwice(t *testing.T) {
+	for packages, want := range map[string]bool{"ws": true, "express-session": true, "socket.io express-rate-limit": true,
+		"ws sqlite3": false, "ws multer": false, "ws lowdb": false, "ws node-cron": false, "ws discord.js": false, "ws mqtt": false} {
+		if MayRunTwice(Unpin(newSite(packages))) != want {
+			t.Errorf("%s: got %v", packages, !want)
+		}
+	}
+	withFolder := newSite("ws")
+	withFolder.Bundle.SharedPaths = []string{"data"}
+	for name, app := range map[string]spec.App{"a shared folder": withFolder,
+		"the operator's total": newSite("ws").WithOverride(spec.TotalOverride, true),
+		"files that it wrote":  Conclude(newSite("ws"), api.Observation{Database: "/srv/shop.db"}, nil, nil)} {
+		if MayRunTwice(app) {
+			t.Errorf("it may run twice with %s", name)
+		}
+	}
+}
+
 func TestOperatorsOrderAndTotalStopFirst(t *testing.T) {
 	app := newApp("ws")
 	app.Order = spec.OrderStopFirst

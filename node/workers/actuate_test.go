@@ -11,6 +11,7 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/evidence"
 	"meshnode/node/logs"
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
@@ -137,6 +138,15 @@ func TestWhatRunsOnceIsMissedWithoutALease(t *testing.T) {
 		app.Placement.Total = 1
 		if given, wanted := w.AssignedCount(app), w.WantedCount(app); given != 1 || wanted != 0 {
 			t.Errorf("given %d, wanted %d; want 1 and 0", given, wanted)
+		}
+		for name, want := range map[string]int{"ws": 1, "node-cron": 0} {
+			clues := evidence.Project{Packages: []string{name}}.ListClues()
+			saved := spec.Saved{Defaults: []string{}, Scaling: spec.Scaling{Clues: clues}}
+			limited := evidence.Choose(spec.App{Name: "chat"}.WithDefaults().WithSaved(saved))
+			limited.Placed = app.Placed
+			if got := w.WantedCount(limited); got != want || !limited.IsLimited() {
+				t.Errorf("with %s, meshnode's one worker: wanted %d; want %d", name, got, want)
+			}
 		}
 	})
 }

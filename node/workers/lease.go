@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/api"
+	"meshnode/node/evidence"
 	"meshnode/store"
 	"meshnode/store/spec"
 )
@@ -68,6 +69,23 @@ func bootID() string {
 }
 
 func (w *Workers) canRunSingletons() bool { return w.isNeededForQuorum() || w.lease.isValid() }
+
+// needsLease reports whether an app may run here only under a lease. During a rollout, this server may still run the previous release.
+func (w *Workers) needsLease(app spec.App) bool {
+	if !app.Placement.IsMovableSingle() {
+		return false
+	}
+	c := w.cluster.State()
+	if !evidence.MayRunTwice(app.WithFoundData(c.Data)) {
+		return true
+	}
+	current := c.Apps.Get(app.Name)
+	if !current.Rollout.Open() {
+		return false
+	}
+	previous, _ := c.Past(app.Name, current.Rollout.Stable) // an unknown release needs the lease
+	return !evidence.MayRunTwice(current) || !evidence.MayRunTwice(previous.App)
+}
 
 // isNeededForQuorum reports whether the peers lack a quorum without this server, and therefore cannot reassign its workers.
 func (w *Workers) isNeededForQuorum() bool {
@@ -147,12 +165,13 @@ func isSingleton(_ *spec.Cluster, app spec.App) bool {
 	return app.Placement.IsMovableSingle() || app.StartsAlone()
 }
 
-// listSingletons returns the singletons assigned to this server but not started, and the ones running here.
+// listSingletons returns the singletons that must end with the lease, as running, and the others assigned to this server. Those need the
+// renewals too, or the leader would move them.
 func (w *Workers) listSingletons() (placed, running []string) {
 	c := w.cluster.Store.State()
 	for _, name := range w.singletons.Filter(c, isSingleton) {
 		switch {
-		case w.plane.Supervisor.Runs(name) && !c.Apps.Get(name).StartsAlone():
+		case w.plane.Supervisor.Runs(name) && w.needsLease(c.Apps.Get(name)):
 			running = append(running, name)
 		case c.Apps.Get(name).Placed[w.cluster.Node] > 0:
 			placed = append(placed, name)

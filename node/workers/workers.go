@@ -98,7 +98,7 @@ func (w *Workers) Run(ctx, leaseCtx context.Context) {
 
 // WantedCount returns how many workers of an app this node should run right now.
 func (w *Workers) WantedCount(app spec.App) int {
-	if app.Placement.IsMovableSingle() && !w.canRunSingletons() {
+	if w.needsLease(app) && !w.canRunSingletons() {
 		return 0
 	}
 	return w.AssignedCount(app)
