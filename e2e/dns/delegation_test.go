@@ -93,7 +93,7 @@ func TestUserIsGuidedToTheRightRecords(t *testing.T) {
 		clusterName, s.nodes[1].PublicIP(), lab.PublicIP(99)))
 	s.nodes[1].Shell("nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; }; " +
 		"add rule inet wall in udp dport 53 drop'")
-	s.awaitOutput("doctor", "leads to "+lab.PublicIP(99)+", which is no permanent server",
+	s.awaitOutput("doctor", "leads to "+lab.PublicIP(99)+", which is no permanent server", `must be "DNS only"`,
 		"c.example.com, a name server of "+clusterName+", has no address",
 		"is delegated to 1 of 3 servers", "h2 does not answer for "+clusterName)
 	s.awaitOutput("status", "h2 does not answer at "+s.nodes[1].PublicIP()+", port 53")

@@ -53,7 +53,7 @@ func (d Delegation) AdviseOnce(ctx context.Context) string {
 		}
 	}
 	lines := []string{"so that visitors reach only servers that are up, first add at your DNS provider, once for the cluster:",
-		dns.FormatDelegation(d.Name, d.addrs)}
+		dns.FormatDelegation(d.Name, d.addrs), dns.ProxyHint}
 	if !slices.ContainsFunc(d.addrs, dns.IsPublic) {
 		lines = append(lines, behindNATHint)
 	}

@@ -91,7 +91,7 @@ func checkNameServer(ctx context.Context, name, server, node string, addr netip.
 		return failed("dns", "",
 			fmt.Sprintf("%s, a name server of %s, leads to %s, which is no permanent server of this cluster", server, name, addr),
 			"at your DNS provider, give it the address of a server, or delete its NS record: "+
-				"whoever gets that address can take your visitors")
+				"whoever gets that address can take your visitors; "+dns.ProxyHint)
 	}
 	for _, network := range []string{"udp", "tcp"} {
 		if !dns.IsAuthority(ctx, network, addr, name) {

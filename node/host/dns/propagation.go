@@ -44,11 +44,19 @@ func isPropagated(ctx context.Context, name, value string, aliases int) bool {
 
 func findClosestNameServers(ctx context.Context, name string) []*net.NS {
 	for ; strings.Count(name, ".") > 1; _, name, _ = strings.Cut(name, ".") {
-		if servers, _ := lookupWithTimeout(ctx, net.DefaultResolver.LookupNS, name); len(servers) > 0 {
+		servers, _ := lookupWithTimeout(ctx, net.DefaultResolver.LookupNS, name) // on an error there are none
+		if len(servers) > 0 && !isAlias(ctx, name) {
 			return servers
 		}
 	}
 	return nil
+}
+
+// isAlias reports whether name has a CNAME record. It is then no zone, and a query for its name servers gets those of its target
+// (RFC 1034, 3.6.2).
+func isAlias(ctx context.Context, name string) bool {
+	target, err := lookupWithTimeout(ctx, net.DefaultResolver.LookupCNAME, name)
+	return err == nil && !strings.EqualFold(target, name)
 }
 
 func lookupWithTimeout[T any](ctx context.Context, lookup func(context.Context, string) (T, error), name string) (T, error) {

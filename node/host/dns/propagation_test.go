@@ -1,52 +1,80 @@
 package dns
 
 import (
-	"bytes"
 	"context"
-	"io"
+	"encoding/binary"
 	"net"
 	"testing"
+
+	"golang.org/x/net/dns/dnsmessage"
 )
 
-// resolveInMemory replaces the default resolver with a fake that has a single record. name and data are in DNS wire format.
-func resolveInMemory(t *testing.T, name string, kind byte, data string) {
+// resolveInMemory replaces the default resolver with a fake that has these records, and follows their CNAMEs.
+func resolveInMemory(t *testing.T, records ...dnsmessage.Resource) {
 	t.Helper()
 	before := net.DefaultResolver
 	t.Cleanup(func() { net.DefaultResolver = before })
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
-		go func() {
-			defer server.Close()
-			query := make([]byte, 512)
-			if _, err := io.ReadAtLeast(server, query, 14); err != nil {
-				return
-			}
-			question := query[14 : 14+bytes.IndexByte(query[14:], 0)+5]
-			answer := append([]byte{0, 0, query[2], query[3], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, question...)
-			if bytes.Equal(question, append([]byte(name), 0, 0, kind, 0, 1)) {
-				answer[9] = 1
-				answer = append(append(answer, 0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 0, 0, byte(len(data))), data...)
-			}
-			answer[1] = byte(len(answer) - 2)
-			_, _ = server.Write(answer)
-		}()
+		go answerQuery(server, records)
 		return client, nil
 	}}
 }
 
+// answerQuery speaks DNS as over TCP. After an error, the lookup fails.
+func answerQuery(conn net.Conn, records []dnsmessage.Resource) {
+	defer conn.Close()
+	packet := make([]byte, 512)
+	size, _ := conn.Read(packet)
+	var message dnsmessage.Message
+	if size < 2 || message.Unpack(packet[2:size]) != nil {
+		return
+	}
+	message.Response, message.RecursionAvailable, message.Additionals = true, true, nil
+	question := message.Questions[0]
+	for _, record := range records {
+		alias, isAlias := record.Body.(*dnsmessage.CNAMEResource)
+		if record.Header.Name != question.Name || !isAlias && record.Header.Type != question.Type {
+			continue
+		}
+		message.Answers = append(message.Answers, record)
+		if isAlias {
+			question.Name = alias.CNAME
+		}
+	}
+	packet, _ = message.Pack()
+	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(packet))), packet...))
+}
+
+func newRecord(name string, kind dnsmessage.Type, body dnsmessage.ResourceBody) dnsmessage.Resource {
+	header := dnsmessage.ResourceHeader{Name: dnsmessage.MustNewName(name), Type: kind, Class: dnsmessage.ClassINET}
+	return dnsmessage.Resource{Header: header, Body: body}
+}
+
+func newDelegation(zone, server string) dnsmessage.Resource {
+	return newRecord(zone, dnsmessage.TypeNS, &dnsmessage.NSResource{NS: dnsmessage.MustNewName(server)})
+}
+
 func TestNameServersAreThoseOfTheClosestZone(t *testing.T) {
-	const typeNS = 2
-	for zone, want := range map[string]int{"\x01x\x01a\x01b\x04test": 1, "\x01b\x04test": 1, "\x04test": 0} {
-		resolveInMemory(t, zone, typeNS, "\x02ns\x04test\x00")
+	for zone, want := range map[string]int{"x.a.b.test.": 1, "b.test.": 1, "test.": 0} {
+		resolveInMemory(t, newDelegation(zone, "ns.test."))
 		if got := findClosestNameServers(t.Context(), "x.a.b.test."); len(got) != want {
 			t.Errorf("zone %q: got %d servers, want %d", zone, len(got), want)
 		}
 	}
 }
 
+func TestAliasOfAZoneIsNoZone(t *testing.T) {
+	alias := newRecord("shop.a.test.", dnsmessage.TypeCNAME, &dnsmessage.CNAMEResource{CNAME: dnsmessage.MustNewName("mesh.a.test.")})
+	resolveInMemory(t, alias, newDelegation("mesh.a.test.", "cluster.test."), newDelegation("a.test.", "provider.test."))
+	got := findClosestNameServers(t.Context(), "_acme-challenge.shop.a.test.")
+	if len(got) != 1 || got[0].Host != "provider.test." {
+		t.Errorf("got %d servers, and want only the provider's", len(got))
+	}
+}
+
 func TestResolverDecidesWithoutNameServers(t *testing.T) {
-	const typeTXT = 16
-	resolveInMemory(t, "\x01a\x04test", typeTXT, "\x03new")
+	resolveInMemory(t, newRecord("a.test.", dnsmessage.TypeTXT, &dnsmessage.TXTResource{TXT: []string{"new"}}))
 	for value, want := range map[string]bool{"new": true, "old": false} {
 		if got := IsPropagated(t.Context(), "a.test.", value); got != want {
 			t.Errorf("%s: got %v, want %v", value, got, want)

@@ -11,6 +11,9 @@ import (
 // maxNameServers is how many servers a delegation should name. More would only be more records to keep.
 const maxNameServers = 4
 
+// ProxyHint goes with the addresses of name servers. Cloudflare answers with its own addresses for a record that it proxies.
+const ProxyHint = `at Cloudflare, a name server's address must be "DNS only", not proxied`
+
 // SuggestName returns a name for the cluster, in the domain of one of its sites.
 func SuggestName(host string) string {
 	domain, err := publicsuffix.EffectiveTLDPlusOne(host)
@@ -37,8 +40,8 @@ func FormatAddress(host string, addr netip.Addr) string {
 // FormatAlias returns the record that leads host to the cluster's name.
 func FormatAlias(host, name string) string {
 	if IsBareDomain(host) {
-		return fmt.Sprintf("  %s  ALIAS  %s  (a bare domain has no CNAME: it needs your provider's ALIAS, ANAME or CNAME flattening)", host,
-			name)
+		return fmt.Sprintf("  %s  ALIAS  %s  (a bare domain has no CNAME: it needs your provider's ALIAS, ANAME or CNAME flattening; "+
+			"Route 53 has none that leads there, so give it A records and redirect it to www)", host, name)
 	}
 	return fmt.Sprintf("  %s  CNAME  %s", host, name)
 }
