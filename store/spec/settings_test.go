@@ -20,6 +20,16 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
+func TestDNSNameIsNoBareDomain(t *testing.T) {
+	for name, isValid := range map[string]bool{"mesh.example.com": true, "mesh.example.co.uk": true, "mesh.corp.internal": true,
+		"example.com": false, "example.co.uk": false, "co.uk": false} {
+		_, err := NormalSetting(SettingDNS, name)
+		if (err == nil) != isValid {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
 func TestDNSHookSetting(t *testing.T) {
 	for value, valid := range map[string]bool{"": true, "/etc/meshnode/txt": true, "/usr/bin/node /opt/txt.js --zone=a.test": true,
 		"txt": false, "./txt": false, "/bin/txt 'a b'": false, "/bin/txt $ZONE": false, "/bin/txt\x1b": false} {
