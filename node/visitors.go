@@ -32,9 +32,13 @@ func (n *Node) openVisitors(ctx context.Context) error {
 func (n *Node) sendVisitorsAway() {
 	n.addresses.Leave()
 	monitor := n.visitors.Load()
-	if monitor != nil {
-		monitor.LeaveDNS()
+	if monitor == nil {
+		return
 	}
+	if monitor.Describe().InDNS {
+		n.log.Info("leaving DNS; if another server takes the visitors, the stop waits about a minute for their browsers")
+	}
+	monitor.LeaveDNS()
 }
 
 // healthy is false while the node should get no visitors: a health check then sends new connections elsewhere.

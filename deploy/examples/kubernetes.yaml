@@ -35,7 +35,7 @@ spec:
     metadata:
       labels: { app: shop }
     spec:
-      terminationGracePeriodSeconds: 90 # open connections may finish
+      terminationGracePeriodSeconds: 180 # browsers forget its address, and open connections may finish
       securityContext: { fsGroup: 1000, runAsNonRoot: true }
       topologySpreadConstraints:
         - maxSkew: 1

@@ -63,6 +63,12 @@ func (s *site) startApp() {
 	suite.Ready(s.t, s.nodes[0], 2, patience)
 }
 
+// startBlog runs a second site on one server.
+func (s *site) startBlog(node string) {
+	s.nodes[0].Must("start", "-n", "blog", "-i", "1", "-on-node", node, "-host", "blog.example.com", "-tls", "off", "-mode", "port",
+		lab.App(s.t, "port.js"))
+}
+
 // delegate adds the records that the setting prints, and the site's alias.
 func (s *site) delegate() {
 	s.t.Helper()

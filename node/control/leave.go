@@ -17,18 +17,31 @@ var ErrLeaveRequested = errors.New("told to leave the cluster")
 // A leaving node waits leaveTimeout for peers to be notified, and demoteTimeout for the leader to remove its Raft vote.
 const leaveTimeout, demoteTimeout = 5 * time.Second, 10 * time.Second
 
-// handleLeave removes this node from the cluster. It returns once the peers are notified; the process exits after the response.
+// handleLeave removes this node from the cluster. It returns once the peers are notified; the process exits after the response. The wait
+// for browsers or jobs may outlast the request, which then succeeds early: the client goes on to wait for the node's end.
 func (c *overview) handleLeave(ctx context.Context, _ api.Request, _ api.None) (api.None, error) {
 	if err := c.beginLeave(); err != nil {
 		return api.None{}, err
 	}
+	done := make(chan struct{})
+	go func() { // the node runs until this ends it
+		defer close(done)
+		c.drainAndLeave(ctx)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	return api.None{}, nil
+}
+
+func (c *overview) drainAndLeave(ctx context.Context) {
 	c.opts.Drain()
 	if c.announceLeave(ctx) {
 		c.opts.Shutdown(ErrLeft)
 	} else {
 		c.opts.Shutdown(nil)
 	}
-	return api.None{}, nil
 }
 
 // handleLeaveMember makes the named server leave. It does not wait, because draining may outlast the request.

@@ -42,6 +42,22 @@ func TestServerWithoutAVoteMayLeave(t *testing.T) {
 	})
 }
 
+func TestLeaveOutlastsItsRequest(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		f.openGossip("h2-3")
+		f.setOthers(member("h1", mesh.Alive))
+		f.cluster.ID = "h2-3" // the only voter has a different ID
+		ended := make(chan error, 1)
+		f.view.opts.Drain = func() { time.Sleep(70 * time.Second) } // as for browsers; the clock is synctest's
+		f.view.opts.Shutdown = func(why error) { ended <- why }
+		err := errorOf(api.Ask(t.Context(), f.serve(f.view.routes()), api.OpLeave, api.None{}))
+		why := <-ended
+		if err != nil || !errors.Is(why, ErrLeft) {
+			t.Errorf("the request gave %v, and the node ended with %v", err, why)
+		}
+	})
+}
+
 func TestLeaveOfAnotherServer(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		spot := temporaryMember("spot", mesh.Failed)

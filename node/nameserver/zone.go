@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// TTL is for how long resolvers keep any answer, also a negative one.
-	TTL = 10 * time.Second
+	// TTL is for how long resolvers keep any answer, also a negative one. Every planned stop waits for it, on top of a browser's minute.
+	TTL = 5 * time.Second
 	// An answer names at most so many servers, so that it stays small.
 	maxAddresses, maxNameServers = 8, 4
 	// maxPacketSize is the size that needs no fragments on any path (DNS Flag Day 2020).

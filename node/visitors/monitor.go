@@ -18,8 +18,11 @@ import (
 const (
 	// interval is the time between two rounds of probes and verdicts.
 	interval = time.Second
-	// cacheTime is how long after its verdict a server can still be in a resolver's cache. The others learn of it within two rounds.
-	cacheTime = nameserver.TTL + 3*interval
+	// browserTime is how long Chromium keeps an address, whatever its TTL (kMinimumTTLSeconds in its source).
+	browserTime = time.Minute
+	// cacheTime is how long after its verdict a server can still be in a browser's cache. The others learn of it within two rounds, and a
+	// browser may ask a resolver at the end of the TTL.
+	cacheTime = 3*interval + nameserver.TTL + browserTime
 )
 
 // Options configures New.
@@ -202,7 +205,7 @@ func (m *Monitor) Warnings() []api.Warning { return m.current.Load().warnings }
 // CountQueries returns the name server's totals.
 func (m *Monitor) CountQueries() nameserver.Counts { return m.server.Count() }
 
-// LeaveDNS takes this server out of DNS for good, and waits until resolvers have forgotten it. It does not wait if no other server takes
+// LeaveDNS takes this server out of DNS for good, and waits until browsers have forgotten it. It does not wait if no other server takes
 // the visitors.
 func (m *Monitor) LeaveDNS() {
 	m.isStopping.Store(true)

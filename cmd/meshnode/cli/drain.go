@@ -98,18 +98,23 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.ShellQuote(node))
 }
 
-// awaitDNSExit waits until resolvers have forgotten a drained server. It stays in DNS if no other server can take its visitors.
+// awaitDNSExit waits until browsers have forgotten a drained server. It stays in DNS if no other server can take its visitors.
 func awaitDNSExit(ctx context.Context, c *console, client *api.Client, node string) error {
-	const verdictTime = 3 * time.Second
+	const verdictTime, limit = 3 * time.Second, 90 * time.Second
+	isAnnounced := false
 	for begun := time.Now(); ; {
 		status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 		m := servers.FindMember(status, node)
 		if err != nil || !m.InDNS {
 			return err
 		}
-		if m.NoVisitors == "" && time.Since(begun) > verdictTime || time.Since(begun) > 10*verdictTime {
+		if m.NoVisitors == "" && time.Since(begun) > verdictTime || time.Since(begun) > limit {
 			c.say("warning: DNS still leads to %s, because no other server can take its visitors; see: meshnode status", node)
 			return nil
+		}
+		if m.NoVisitors != "" && !isAnnounced {
+			c.say("%s has left DNS; waiting about a minute, until browsers have forgotten its address", node)
+			isAnnounced = true
 		}
 		select {
 		case <-ctx.Done():

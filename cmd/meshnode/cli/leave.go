@@ -65,7 +65,7 @@ func (f *changeFlags) leave(ctx context.Context, c *console, client *api.Client)
 		return err
 	}
 	if !f.detach {
-		c.say("this server has left the cluster; its open connections may finish now")
+		c.say("this server leaves the cluster; its open connections may finish now")
 		if err := f.waitEnd(ctx, client); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (f *changeFlags) leave(ctx context.Context, c *console, client *api.Client)
 	case f.json:
 		return c.printJSON(left{Left: true, Stopped: !f.detach})
 	case f.detach:
-		return c.print("this server has left the cluster; its node ends when its connections are done")
+		return c.print("this server leaves the cluster; its node ends when its connections are done")
 	default:
 		return c.print("this server has left the cluster and its node has ended")
 	}

@@ -280,13 +280,13 @@ func TestLeave(t *testing.T) {
 	term := online(t, f)
 	f.left = func() { go term.server.Close() }
 	term.expect(t, "leave", exitDone, "this server has left the cluster and its node has ended\n",
-		"this server has left the cluster; its open connections may finish now\n")
+		"this server leaves the cluster; its open connections may finish now\n")
 
 	term = online(t, &fakeNode{})
-	term.expect(t, "leave -detach", exitDone, "this server has left the cluster; its node ends when its connections are done\n", "")
+	term.expect(t, "leave -detach", exitDone, "this server leaves the cluster; its node ends when its connections are done\n", "")
 	term.expect(t, "leave -json -detach", exitDone, "{\n  \"left\": true,\n  \"stopped\": false\n}\n", "")
 	term.expect(t, "leave -wait 1ms", exitFailed, "",
-		"this server has left the cluster; its open connections may finish now\n"+
+		"this server leaves the cluster; its open connections may finish now\n"+
 			"meshnode: not waiting any longer; the node ends when its connections are done\n")
 
 	term = online(t, &fakeNode{fail: api.Errorf(api.CodeNoQuorum, "bring back web-2", "there is no quorum")})

@@ -70,9 +70,9 @@ type browser struct {
 
 func openBrowser(t *testing.T, h *lab.Host, url string) browser {
 	t.Helper()
-	// As root, Chromium starts only without its sandbox.
+	// As root, Chromium starts only without its sandbox. With HappyEyeballsV2 it would find a second address whatever DNS does.
 	cmd := h.Command("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
-		"--disable-component-update",
+		"--disable-component-update", "--disable-features=HappyEyeballsV2",
 		"--no-first-run", "--no-proxy-server", "--ignore-certificate-errors", "--enable-logging=stderr", "--user-data-dir="+t.TempDir(),
 		url)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
