@@ -63,8 +63,7 @@ func (u Unit) Text() string {
 	}
 	line("# The node is asked to stop and ends its workers itself, after their connections; what is left at the end is killed.")
 	line("KillMode=mixed")
-	line("# Browsers take 68 s to forget its address, a replica 20 s to hand over, and connections 60 s to finish.")
-	line("TimeoutStopSec=180")
+	line("TimeoutStopSec=180") // browsers take 68 s to forget an address, a replica 20 s to hand over, and connections 60 s to finish
 	line("# A worker that runs out of memory is the node's to replace, and no reason to stop the service. The node itself goes last.")
 	line("OOMPolicy=continue\nOOMScoreAdjust=-500")
 	line("# Limits on workers are cgroups below the service's own.")
