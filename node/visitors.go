@@ -10,7 +10,7 @@ import (
 
 func (n *Node) newVisitorMonitor() *visitors.Monitor {
 	return visitors.New(visitors.Options{Cluster: n.cluster, MeasureReach: n.measureReach, ListStopped: n.insights.Events.ListStopped,
-		Keys:        n.joiner.Keys.CookieKeys,
+		IsFull: func() bool { return n.plane.IsFull() }, Keys: n.joiner.Keys.CookieKeys,
 		RecordEvent: func(text string) { n.insights.Events.Record(api.Event{Kind: "server", Text: text}) }})
 }
 
@@ -32,9 +32,13 @@ func (n *Node) openVisitors(ctx context.Context) error {
 func (n *Node) sendVisitorsAway() {
 	n.addresses.Leave()
 	monitor := n.visitors.Load()
-	if monitor != nil {
-		monitor.LeaveDNS()
+	if monitor == nil {
+		return
 	}
+	if monitor.Describe().InDNS {
+		n.log.Info("leaving DNS; if another server takes the visitors, the stop waits about a minute for their browsers")
+	}
+	monitor.LeaveDNS()
 }
 
 // healthy is false while the node should get no visitors: a health check then sends new connections elsewhere.

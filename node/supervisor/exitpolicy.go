@@ -49,6 +49,7 @@ func describeExit(p *workerProcess) Exit {
 	if reason := p.killReason.Load(); reason != nil {
 		e.Cause.Killed = *reason
 	}
+	e.Cut = int(p.cut.Load())
 	switch {
 	case p.retired != nil && p.retired.reason != "":
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason
