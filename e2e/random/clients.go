@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"meshnode/e2e/lab"
@@ -66,6 +67,8 @@ type clients struct {
 	ctx    context.Context // canceled to stop all clients
 	stop   context.CancelFunc
 	loops  sync.WaitGroup
+
+	isStopping atomic.Bool // a server stops in order; until the next setTargets
 
 	mu       sync.Mutex
 	open     []string            // servers that get new connections
@@ -184,6 +187,7 @@ func (c *clients) end(v visit, begun time.Time, err error) {
 // setTargets restricts clients to the servers that are up and the apps that serve in all the given states, and accepts the app versions of
 // any of them. It returns once all requests already begun have been sent.
 func (c *clients) setTargets(states ...*state) {
+	c.isStopping.Store(false)
 	c.mu.Lock()
 	c.open, c.versions = nil, make(map[string][]string)
 	for _, name := range states[0].up() {

@@ -86,6 +86,7 @@ func restartServer(w *world, target string, _ *lab.Node) error {
 
 func leaveCluster(w *world, target string, _ *lab.Node) error {
 	w.clients.excludeServer(target)
+	w.clients.isStopping.Store(true)
 	n, begun := w.nodes[target], time.Now()
 	if err := w.runCLI(n, "leave"); err != nil {
 		return err

@@ -3,7 +3,6 @@ package random
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
@@ -31,24 +30,21 @@ func silentEndpoints(port int) []endpoint {
 	}
 }
 
-// visitSilently leaves early only if clients are directed away from its server, whose stop may wait for it.
+// visitSilently leaves early only for the stop of a server, which may wait for it for longer than stopTimeout.
 func visitSilently(v visit) error {
+	if v.clients.isStopping.Load() {
+		return nil
+	}
 	c, err := v.dialAndAsk(v.to.path, v.to.headers)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	end := time.Now().Add(silentLifetime/2 + rand.N(silentLifetime/2))
-	for time.Now().Before(end) && v.clients.ctx.Err() == nil && v.clients.isOpen(v.server) {
+	for time.Now().Before(end) && v.clients.ctx.Err() == nil && !v.clients.isStopping.Load() {
 		time.Sleep(100 * time.Millisecond)
 	}
 	return nil
-}
-
-func (c *clients) isOpen(server string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Contains(c.open, server)
 }
 
 func visitImpatiently(v visit) error {

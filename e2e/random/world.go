@@ -242,6 +242,7 @@ func (w *world) runCLI(n *lab.Node, name string, args ...string) error {
 // stopServer directs clients away from a server and stops it gracefully. It must exit cleanly within stopTimeout.
 func (w *world) stopServer(name string) error {
 	w.clients.excludeServer(name)
+	w.clients.isStopping.Store(true)
 	n := w.nodes[name]
 	if err := n.Stop(stopTimeout); err != nil {
 		return fmt.Errorf("%s was stopped: %w", name, err)
