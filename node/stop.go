@@ -20,7 +20,7 @@ func (n *Node) stopWorkers() error {
 func forwardDrainTimeout(apps spec.Apps) time.Duration {
 	var longest float64
 	for _, app := range apps.All() {
-		longest = max(longest, app.Timeouts.Drain)
+		longest = max(longest, app.DrainSeconds())
 	}
 	return min(time.Duration(longest*float64(time.Second)), supervisor.DrainLimit)
 }

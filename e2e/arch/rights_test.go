@@ -29,7 +29,7 @@ var fileCallExceptions = map[string]string{
 	"node/bundle/reuse.go":                "below an os.Root, without following links, and only the inodes that the ledger names",
 	"node/bundle/stamp.go":                "ledgers in the data folder, and the cache of the user who deploys",
 	"node/bundle/unpack.go":               "a new folder that its user does not have yet",
-	"node/dataplane/drained.go":           "marks in the data folder",
+	"node/dataplane/former.go":            "marks in the data folder",
 	"node/dataplane/unixsockets.go":       "within User.Do",
 	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
 	"node/workers/appdata/leftover.go":    "a folder of the data folder that no worker may enter",

@@ -40,7 +40,7 @@ func (p *Plane) EndForwardedStreams(match func(app string) bool, stopStart time.
 		if picker == nil || !match(name) {
 			continue
 		}
-		limit := min(spec.Seconds(app.WithDefaults().Timeouts.Drain), supervisor.DrainLimit)
+		limit := min(spec.Seconds(app.DrainSeconds()), supervisor.DrainLimit)
 		start, deadline := now, stopStart.Add(limit)
 		lateStart := deadline.Add(-min(limit/4, drain.LateSpread))
 		if app.KeepsStreams() && lateStart.After(now) {

@@ -48,12 +48,12 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 		WaitReady: app.WaitReady,
 		Serves:    mode != supervisor.ModeCluster && (len(app.Listen) > 0 || app.Web.IsHTTP()),
 		Times: supervisor.Times{Listen: spec.Seconds(app.Timeouts.Listen), Watch: spec.Seconds(max(app.Timeouts.Watch, 0)),
-			Drain: spec.Seconds(app.Timeouts.Drain),
+			Drain: spec.Seconds(app.DrainSeconds()),
 			Kill:  spec.Seconds(app.Timeouts.Kill)},
 		Account: toAccount(app.Process), Restart: toRestart(app.Restart), Health: toHealth(app), Logs: toLogPolicy(app.Logs)}
 	s.Account.AppID = app.Created
 	s.Account.FilterEnv = ListWithheld(app)
-	// New clients wait while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
+	// The successor waits while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
 	if app.IsLimited() && !app.Web.IsHTTP() && evidence.StopsFirst(app) && app.Timeouts.Drain == spec.DefaultDrainSeconds {
 		s.Times.Drain = spec.Seconds(spec.DefaultAloneDrainSeconds)
 	}

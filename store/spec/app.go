@@ -58,7 +58,7 @@ const (
 const (
 	DefaultListenSeconds = 30
 	DefaultDrainSeconds  = 30
-	// DefaultAloneDrainSeconds is for a program of its own that is replaced stop-first: new clients wait meanwhile.
+	// DefaultAloneDrainSeconds is for a program of its own that is replaced stop-first; see DrainSeconds.
 	DefaultAloneDrainSeconds = 5
 	DefaultKillSeconds       = 10
 	DefaultWatchSeconds      = 1

@@ -229,7 +229,7 @@ func specTable(d api.Description) string {
 	row("waits for ready", yesNo(a.WaitReady))
 	row("replaced", string(a.Order.Lasting()))
 	row("time limits", fmt.Sprintf("listen %s, drain %s, kill %s",
-		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.Timeouts.Drain), layout.HumanSeconds(a.Timeouts.Kill)))
+		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.DrainSeconds()), layout.HumanSeconds(a.Timeouts.Kill)))
 	if a.Namespace != "" {
 		row("namespace", a.Namespace)
 	}

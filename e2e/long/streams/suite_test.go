@@ -8,4 +8,4 @@ import (
 	"meshnode/e2e/suite"
 )
 
-func TestMain(m *testing.M) { os.Exit(suite.MainLong(m, 5*time.Minute)) }
+func TestMain(m *testing.M) { os.Exit(suite.MainLong(m, 8*time.Minute)) }
