@@ -47,6 +47,9 @@ func explainExit(p *workerProcess, exit process.Exit) process.Exit {
 func describeExit(p *workerProcess) Exit {
 	e := Exit{Worker: p.Worker, AppID: p.spec.Account.AppID, Code: p.exit.Code(), Signal: p.exit.SignalName(), Reason: p.exit.String()}
 	e.Cut = int(p.cut.Load())
+	if reason := p.killReason.Load(); reason != nil {
+		e.Cause.Killed = *reason
+	}
 	switch {
 	case p.retired != nil && p.retired.reason != "":
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason
