@@ -230,7 +230,7 @@ func specTable(d api.Description) string {
 	row("replaced", string(a.Order.Lasting()))
 	kill := spec.ChooseKillSeconds(a.Timeouts.Kill, len(a.Listen)+len(a.Learned) > 0 || a.Web.IsSite() || a.Web.IsHTTP())
 	row("time limits", fmt.Sprintf("listen %s, drain %s, kill %s",
-		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.Timeouts.Drain), layout.HumanSeconds(kill)))
+		layout.HumanSeconds(a.Timeouts.Listen), layout.HumanSeconds(a.DrainSeconds()), layout.HumanSeconds(kill)))
 	if a.Namespace != "" {
 		row("namespace", a.Namespace)
 	}
