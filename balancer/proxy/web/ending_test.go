@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -121,17 +122,16 @@ func testSleepingClientKeepsNoWorker(t *testing.T, at topology) {
 		t.Run(fmt.Sprint("HTTP/2 ", isHTTP2), func(t *testing.T) {
 			s := at.site(t)
 			_, _, worker := s.openWebSocket(t, isHTTP2)
-			sent := make(chan error, 1)
-			go func() { // more than all buffers hold
-				_, err := worker.Write(append(appendFrame(nil, 0x82, 32<<20), 0x88, 0))
-				sent <- err
-			}()
+			var flood sync.WaitGroup
+			defer flood.Wait()
+			defer worker.Close()
+			_ = worker.SetDeadline(time.Time{})
+			flood.Go(func() { // it fills all buffers, and never reads
+				for message, err := appendFrame(nil, 0x82, 8<<20), error(nil); err == nil; {
+					_, err = worker.Write(message)
+				}
+			})
 			s.endStreams()
-			err := <-sent
-			if err != nil {
-				t.Fatal("the worker stays blocked:", err)
-			}
-			worker.Close()
 			s.awaitOpen(0)
 		})
 	}

@@ -90,9 +90,10 @@ type closingSocket struct {
 // closeTunnel takes the connection to the worker over from an exchange that ends.
 func (x *exchange) closeTunnel(up *upstream) {
 	reset := func() { up.shard.loop.Run(func() { up.sock.Close(true) }) }
-	up.closing = &closingSocket{socket: x.socket, claim: x.claim, timer: time.AfterFunc(closeTimeout, reset)}
+	frame := x.socket.TakeInsert()
+	up.closing = &closingSocket{socket: x.socket, claim: x.claim, timer: time.AfterFunc(time.Until(x.socket.closeBy), reset)}
 	x.claimed = false
-	if up.sock.Write(x.socket.TakeInsert()) != nil {
+	if up.sock.Write(frame) != nil {
 		up.sock.Close(true)
 		return
 	}

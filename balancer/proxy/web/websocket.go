@@ -17,6 +17,8 @@ const (
 	silenceTimeout = 5 * time.Second
 	// closeTimeout is how long the worker then has to answer closeFrame. An overloaded one needs seconds to get to it.
 	closeTimeout = 30 * time.Second
+	// idleCloseTimeout is closeTimeout if the worker can have no message of the client left. One that only sends never answers.
+	idleCloseTimeout = 200 * time.Millisecond
 	// endInterval is how often an ending WebSocket looks at these times, and lullInterval how often for a lull.
 	endInterval, lullInterval = 100 * time.Millisecond, 5 * time.Millisecond
 )
@@ -96,6 +98,7 @@ type webSocket struct {
 	stage          relay.Stage
 	activeAt       time.Time // while it ends: the last progress of the client
 	lullBy         time.Time // when it stops waiting for a lull
+	closeBy        time.Time // for the worker; zero until the client has ended
 	hasWorkerEnded bool
 }
 
@@ -211,8 +214,10 @@ func (w *webSocket) Advance() relay.Stage {
 		w.noteProgress(now)
 	}
 	switch {
+	case !w.closeBy.IsZero() && now.After(w.closeBy):
+		w.stage = relay.StageOverdue
 	case w.stage >= relay.StageAbandoned:
-		if now.Sub(w.activeAt) >= closeTimeout {
+		if now.Sub(w.activeAt) >= closeTimeout { // the worker does not even take the client's messages
 			w.stage = relay.StageOverdue
 		}
 	case now.After(deadline), now.Sub(w.activeAt) >= silenceTimeout && !w.hasWorkerEnded:
@@ -230,7 +235,14 @@ func (w *webSocket) Advance() relay.Stage {
 
 // TakeInsert implements relay.Filter. After half a frame, the worker would take closeFrame for the rest of it.
 func (w *webSocket) TakeInsert() []byte {
-	if w.stage == relay.StageOpen || w.hasWorkerEnded || !w.isClientAtRest() {
+	if w.stage == relay.StageOpen || !w.closeBy.IsZero() {
+		return nil
+	}
+	w.closeBy = time.Now().Add(idleCloseTimeout)
+	if time.Since(w.rhythm.heardAt) < closeTimeout {
+		w.closeBy = time.Now().Add(closeTimeout)
+	}
+	if w.hasWorkerEnded || !w.isClientAtRest() {
 		return nil
 	}
 	w.fromClient.hasClosed = true
