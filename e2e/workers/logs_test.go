@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
 )
 
 // The worker prints 40 MB, and one answer of a server has at most 32 MiB.
@@ -18,17 +19,16 @@ func TestLogsSinceLeavesNothingOut(t *testing.T) {
 	const count = 10_000
 	script := filepath.Join(lab.AppDir(t), "talk.js")
 	text := fmt.Sprintf(`let n = 0;
-		setInterval(() => { for (let i = 0; i < 50 && n < %d; i++) console.log(++n, 'y'.repeat(4000)); }, 20);`, count)
+		setInterval(() => { for (let i = 0; i < (n < %d ? 50 : 1); i++) console.log(++n, 'y'.repeat(4000)); }, 20);`, count)
 	if err := os.WriteFile(script, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	n := lab.New(t, 1).Cluster()[0]
 	n.Must("start", "-i", "1", script)
 	lab.Eventually(t, time.Minute, func() error {
-		if last := n.Must("logs", "-raw", "-lines", "1").Out; !strings.HasPrefix(last, fmt.Sprint(count, " ")) {
-			return fmt.Errorf("the last line is %.20q", last)
-		}
-		return nil
+		var last int
+		_, _ = fmt.Sscan(n.Must("logs", "-raw", "-lines", "1").Out, &last) // 0 before the first line
+		return suite.AtLeast(last, count)
 	})
 	all, shown := n.Must("logs", "-raw", "-since", "1h"), 0
 	for line := range strings.Lines(all.Out) {
@@ -36,7 +36,7 @@ func TestLogsSinceLeavesNothingOut(t *testing.T) {
 			t.Fatalf("line %d is %.80q", shown, line)
 		}
 	}
-	if shown != count || all.Err != "" {
+	if shown < count || all.Err != "" {
 		t.Errorf("%d of %d lines: %s", shown, count, all.Err)
 	}
 	if said := n.Must("logs", "-lines", fmt.Sprint(count)).Err; !strings.Contains(said, "may be missing") {

@@ -183,14 +183,32 @@ func (f *logFlags) printPeriod(ctx context.Context, c *console, client *api.Clie
 	if cut.IsZero() {
 		return err
 	}
+	if query.Until.IsZero() { // or new lines would fill the newer part again and again
+		cut, err = findNewestLine(ctx, client, query, cut)
+		if err != nil {
+			return err
+		}
+	}
 	older, newer := query, query
 	older.Until, older.Follow = cut, false
 	newer.Since, newer.Progress = cut.Add(time.Microsecond), false // the unit of a line's time
 	err = f.printPeriod(ctx, c, client, older)
-	if err != nil {
+	if err != nil || query.Until.IsZero() && !query.Follow {
 		return err
 	}
 	return f.printPeriod(ctx, c, client, newer)
+}
+
+// findNewestLine returns its time, which is by the servers' clocks, and at least known.
+func findNewestLine(ctx context.Context, client *api.Client, query api.LogQuery, known time.Time) (time.Time, error) {
+	query.Lines, query.Follow, query.Progress, query.MarksCut = 1, false, false, false
+	err := client.ReadLines(ctx, api.OpLogs, query, func(line api.LogLine) error {
+		if line.Kind == "" && line.Time.After(known) {
+			known = line.Time
+		}
+		return nil
+	})
+	return known, err
 }
 
 func (f *logFlags) printLine(c *console, line api.LogLine, progress searchProgress) error {
