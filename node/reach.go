@@ -69,7 +69,7 @@ func (n *Node) gatherSight() sight {
 func computeReach(apps spec.Apps, seen sight) address.Reach {
 	r := address.Reach{IsMinority: seen.isMinority}
 	var sites []publicApp
-	lostDatabases := make(map[string]bool) // by project
+	lostDatabases := make(map[string]bool) // by project; false if it has lost none of those that it has
 	for app := range apps.Pointers() {
 		if app.Stopped || app.Job() || len(app.Listen)+len(app.Learned)+len(app.Web.Hosts)+len(app.Web.Paths) == 0 {
 			continue
@@ -84,6 +84,10 @@ func computeReach(apps spec.Apps, seen sight) address.Reach {
 		if tier == spec.TierFront {
 			sites = append(sites, publicApp{project: app.ProjectName(), hasWorker: ready})
 		}
+		if tier == spec.TierData {
+			project := findOwningProject(app)
+			lostDatabases[project] = lostDatabases[project] || !ready
+		}
 		switch {
 		case healthy:
 			continue
@@ -92,9 +96,6 @@ func computeReach(apps spec.Apps, seen sight) address.Reach {
 			continue
 		case tier == spec.TierFront:
 			r.Unserved++
-		case tier == spec.TierData:
-			lostDatabases[findOwningProject(app)] = true
-			r.Impaired++
 		default:
 			r.Impaired++
 		}
@@ -124,17 +125,21 @@ func judgeSites(r address.Reach, sites []publicApp, lostDatabases map[string]boo
 	if len(sites) == 0 {
 		return r
 	}
-	served := 0
+	served, selfSufficient := 0, 0
 	for _, site := range sites {
+		hasLostOwn, hasOwn := lostDatabases[site.project]
 		switch {
-		case site.project != "" && lostDatabases[site.project]:
+		case site.project != "" && hasLostOwn:
 			r.WithoutDatabase++
-		case site.hasWorker:
+		case !site.hasWorker:
+		case site.project != "" && hasOwn:
+			served, selfSufficient = served+1, selfSufficient+1
+		default:
 			served++
 		}
 	}
 	r.IsUseless = served == 0
-	r.ServesNone = r.IsUseless || lostDatabases[""]
+	r.ServesNone = r.IsUseless || lostDatabases[""] && selfSufficient == 0
 	return r
 }
 

@@ -74,13 +74,14 @@ func TestSplitFavoursTheSideThatServesMost(t *testing.T) {
 		apps          string
 		better, worse sight
 	}{
-		"the lone server has a blog":  {"shop blog db", seeWorkers("shop db", false), seeWorkers("shop blog", true)},
-		"it has every app":            {"shop blog", seeWorkers("shop", false), seeWorkers("shop blog", true)},
-		"it has the only site":        {"blog", seeWorkers("blog", true), seeWorkers("", false)},
-		"it has the shop's database":  {"shop shop-db", seeWorkers("shop shop-db", true), seeWorkers("shop", false)},
-		"it has everybody's database": {"shop blog db", seeWorkers("shop db", true), seeWorkers("shop blog", false)},
-		"a database is down for both": {"shop blog db", seeWorkers("shop", false), seeWorkers("shop blog", true)},
-		"no side has a majority":      {"shop blog shop-db", seeWorkers("shop shop-db", true), seeWorkers("shop blog", true)},
+		"the lone server has a blog":    {"shop blog db", seeWorkers("shop db", false), seeWorkers("shop blog", true)},
+		"it has every app":              {"shop blog", seeWorkers("shop", false), seeWorkers("shop blog", true)},
+		"it has the only site":          {"blog", seeWorkers("blog", true), seeWorkers("", false)},
+		"it has the shop's database":    {"shop shop-db", seeWorkers("shop shop-db", true), seeWorkers("shop", false)},
+		"it has everybody's database":   {"shop blog db", seeWorkers("shop db", true), seeWorkers("shop blog", false)},
+		"a database is down for both":   {"shop blog db", seeWorkers("shop", false), seeWorkers("shop blog", true)},
+		"it has a database of the blog": {"shop blog db shop-db", seeWorkers("shop shop-db", false), seeWorkers("shop blog db", true)},
+		"no side has a majority":        {"shop blog shop-db", seeWorkers("shop shop-db", true), seeWorkers("shop blog", true)},
 	} {
 		apps := newSplitApps(c.apps)
 		better, worse := computeReach(apps, c.better), computeReach(apps, c.worse)

@@ -43,9 +43,11 @@ func FewDescriptors(node string) (api.Warning, bool) {
 	return api.Warning{}, false
 }
 
-// IsFull reports whether connections were refused at this server's limit within the last minute.
+// IsFull reports whether connections have just been refused at this server's limit. Its visitors could fill the other servers too, so
+// it must not stay out for longer than it has to.
 func (p *Plane) IsFull() bool {
-	return p.Proxy.Shortage(proxy.Descriptors).Times > 0 || p.Proxy.Shortage(proxy.Relays).Times > 0
+	const memory = 4 * time.Second // package visitors believes only what lasts 3 s
+	return time.Since(p.Proxy.Shortage(proxy.Descriptors).Last) < memory || time.Since(p.Proxy.Shortage(proxy.Relays).Last) < memory
 }
 
 // shortageWarnings tell of what connections had to do without in the last minute.

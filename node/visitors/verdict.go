@@ -85,7 +85,7 @@ func (j *judge) decide(f facts, others []uint32, now time.Time) string {
 	unmarked.isOnProbation = false // or probation would prolong itself
 	reason := j.confirm(findReason(unmarked, others), now)
 	switch {
-	case isUnplanned(reason) && j.wasWell:
+	case isUnplanned(reason) && reason != api.VisitorsFull && j.wasWell: // probation would send all visitors to and fro
 		j.recordFault(reason, now)
 	case f.isIsolated: // no other server has told it so, but none names it
 		j.recordFault(api.VisitorsCutOff, now)

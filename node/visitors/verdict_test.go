@@ -216,3 +216,12 @@ func TestServerWithoutIPv6NamesThatOfOthers(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestServerThatWasFullReturnsAtOnce(t *testing.T) {
+	j, start, full := judge{wasWell: true}, time.Unix(1000, 0), facts{penalty: 256, isFull: true}
+	j.decide(full, []uint32{0}, start)
+	reason := j.decide(full, []uint32{0}, start.Add(confirmTime))
+	if reason != api.VisitorsFull || j.isOnProbation(start.Add(confirmTime+time.Second)) {
+		t.Errorf("the reason is %q, and the probation %v", reason, j.probation)
+	}
+}
