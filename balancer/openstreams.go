@@ -33,6 +33,7 @@ type StreamInfo struct {
 	IsEvents bool // it may soon finish by itself
 	// IsAnnounced means that the request has asked for a subscription, as EventSource does, which reconnects.
 	IsAnnounced bool
+	IsCall      bool // its request may change something, and so may the next one if the client tries again
 }
 
 // Stream is the picker's record of an open WebSocket or event stream.
@@ -329,7 +330,8 @@ func (p *Picker) HasSubscribers(worker string, now time.Time) bool {
 		return false
 	}
 	set := &w.streams
-	set.hasSubscribers = set.hasSubscribers ||
-		slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer && !s.IsAnswer(now) })
+	set.hasSubscribers = set.hasSubscribers || slices.ContainsFunc(set.open, func(s *Stream) bool {
+		return now.Sub(s.info.Now) > longestAnswer && (!s.info.IsCall || !s.IsFlowing(now))
+	})
 	return set.hasSubscribers
 }

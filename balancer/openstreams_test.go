@@ -223,3 +223,14 @@ func TestReplacedProcessMovesNoStream(t *testing.T) {
 		t.Errorf("%d have moved, %d have ended in the first second, and %d in all", moved, first, r.ended)
 	}
 }
+
+// Its client might send the request again, while the worker is still at it.
+func TestSilentAnswerToACallIsNeverEndedEarly(t *testing.T) {
+	r := newStreamRig(t, 1, StreamInfo{IsEvents: true, IsCall: true})
+	r.n = r.n.Add(time.Hour)
+	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
+	r.b.TendStreams(r.n.Add(time.Minute), 0)
+	if r.ended != 0 || r.streams[0].isMovable(r.n) {
+		t.Error("it has ended, or may move")
+	}
+}

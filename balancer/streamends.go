@@ -164,12 +164,13 @@ func (p *Picker) findMeanUtilization() float64 {
 	return sum / float64(workers)
 }
 
-// IsAnswer reports whether an event stream behaves like an answer that its client cannot resume, as from a language model: it has had an
-// event lately, or many before. It needs no lock.
+// IsAnswer reports whether an event stream may be an answer that its client cannot resume, as from a language model. It needs no lock.
 func (s *Stream) IsAnswer(now time.Time) bool {
-	if !s.info.IsEvents || s.info.IsAnnounced {
-		return false
-	}
+	return s.info.IsEvents && !s.info.IsAnnounced && (s.info.IsCall || s.IsFlowing(now))
+}
+
+// IsFlowing reports whether an event stream has had an event lately, or many before. It needs no lock.
+func (s *Stream) IsFlowing(now time.Time) bool {
 	silence := now.Sub(s.info.Now) - time.Duration(s.eventAt.Load())
 	return silence < FinishTime || s.countRate(now) >= 1
 }

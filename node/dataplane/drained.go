@@ -64,14 +64,14 @@ func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
 // Drain implements supervisor.Router.
 func (r *routes) Drain(ctx context.Context, w supervisor.Worker, d supervisor.Departure) (cut int) {
 	app, clients := r.cluster.State().Apps.Get(w.App), workerClients{r, w}
-	plan := drain.Drain{Clients: clients, Start: d.Start, Deadline: d.Deadline, IsOwnTime: app.KeepsStreams()}
+	plan := drain.Drain{Clients: clients, Start: d.Start, Deadline: d.Deadline, Grace: d.Grace, IsOwnTime: app.KeepsStreams()}
+	if plan.IsOwnTime && r.cluster.Draining.Load() && time.Until(d.Deadline) > maxStopHold {
+		clients.EndStreams(time.Now().Add(maxStopHold), time.Now().Add(supervisor.DrainLimit))
+	}
 	if d.StopsFirst {
 		return plan.FinishFirst(ctx, d.Door)
 	}
 	d.Door.Close()
-	if plan.IsOwnTime && r.cluster.Draining.Load() && time.Until(d.Deadline) > maxStopHold {
-		clients.EndStreams(time.Now().Add(maxStopHold), time.Now().Add(supervisor.DrainLimit))
-	}
 	return plan.Finish(ctx, d.Linger)
 }
 

@@ -11,6 +11,9 @@ import (
 // maxLingering is how many replaced workers of a slot may outlast their drain time.
 const maxLingering = 2
 
+// cutTime lets a Node.js worker cut its responses before its handler of the stop signal could end them as if they were complete.
+const cutTime = 100 * time.Millisecond
+
 // cutClients is what the last stop-first replacement of a slot has cut.
 type cutClients struct {
 	release uint64
@@ -24,13 +27,9 @@ func (s *slot) planDeparture(p *workerProcess) Departure {
 		s.limitLingering(maxLingering)
 		return Departure{Linger: p.linger}
 	}
-	if !state.main.hasID(p.ID) { // a cancelled successor, or the slot has no other worker
-		p.endLinger()
-		return Departure{Linger: p.linger}
-	}
 	s.limitLingering(0)
-	isAwaited := state.phase == phaseRestarting || p.spec.Restart.Alone
-	return Departure{Linger: p.linger, StopsFirst: isAwaited && p.Monitor() == nil && !p.retired.adopted}
+	isAwaited := state.status.Replacing != 0 || p.spec.Restart.Alone
+	return Departure{Linger: p.linger, StopsFirst: isAwaited && p.Monitor() == nil}
 }
 
 // limitLingering leaves only the newest retired workers more than their drain time.
@@ -75,7 +74,8 @@ func (s *Supervisor) drain(p *workerProcess, how Departure) {
 		cancel(nil)
 	})
 	how.Start, how.Door = time.Now(), &door{worker: p}
-	how.Deadline = how.Start.Add(p.spec.Times.Drain)
+	how.Deadline, how.Grace = how.Start.Add(p.spec.Times.Drain), p.spec.Times.Kill
+	s.wg.Go(func() { p.limitSecondZero(ctx) })
 	if p.Channel != nil { // after half of the time, connections that are kept and not used are let go too
 		defer time.AfterFunc(p.spec.Times.Drain/2, func() { _ = p.Channel.Drain() }).Stop()
 	}
@@ -89,12 +89,30 @@ func (s *Supervisor) drain(p *workerProcess, how Departure) {
 	}
 	s.meter.count(metricDrainExpired, 1)
 	p.cut.Store(int64(cut))
-	if how.StopsFirst && p.Channel != nil {
-		_ = p.Channel.CutClients() // it may be gone
+	if how.StopsFirst && p.Channel != nil && p.Channel.CutClients() == nil {
+		time.Sleep(cutTime)
 	}
 	status := p.slot.snapshot()
 	if status.Worker == p.ID && status.Replacing != 0 {
 		p.slot.cut.Store(&cutClients{release: status.StoppedFor, count: cut})
+	}
+}
+
+// limitSecondZero ends the lingering of a worker that may run the app's timers, because its successor has the number 0 too.
+func (p *workerProcess) limitSecondZero(ctx context.Context) {
+	if p.Slot+p.loadRecord().InstanceOffset != 0 {
+		return
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(max(p.spec.Times.Drain/4, time.Second)): // most drains are over before the first search
+		}
+		if p.mayReadNumber() {
+			p.endLinger()
+			return
+		}
 	}
 }
 

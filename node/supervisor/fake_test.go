@@ -75,6 +75,7 @@ func runFakeNode(t *testing.T, program fakeProgram, restart Restart, test func(*
 		o := Options{Dir: t.TempDir(), Router: &router{ws: make(map[string]Worker)}, Logger: hclog.NewNullLogger()}
 		o.OnSkip = func(Worker, time.Time) { record("skip") }
 		o.OnExit = func(e Exit) {
+			e.Cause.Killed = ""
 			record(cmp.Or(map[ExitCause]string{{Failed: true}: "fail", {Finished: true}: "finish"}[e.Cause], "stop"))
 		}
 		n.Supervisor = newSupervisor(o, func(p *workerProcess) (process.Process, error) {

@@ -244,6 +244,7 @@ type Drainer interface {
 // Departure describes the drain of a worker.
 type Departure struct {
 	Start, Deadline time.Time
+	Grace           time.Duration   // that an app with a handler of the stop signal could give its requests after the deadline
 	StopsFirst      bool            // new clients wait until it has ended
 	Linger          context.Context // until it ends, a successor serves beside the worker, which is in nobody's way
 	Door            Door

@@ -177,16 +177,16 @@ func testSilentAnswerToAPostBecomesAStream(t *testing.T, at topology) {
 	}
 	defer res.Body.Close()
 	for _, c := range []struct {
-		silence          time.Duration
-		streams, answers int
-	}{{0, 0, 1}, {balancer.FinishTime, 1, 0}} {
+		silence time.Duration
+		streams int
+	}{{0, 0}, {balancer.FinishTime, 1}} {
 		s.owner().e.visitExchanges("w", func(x *exchange) {
 			x.events.startAt, x.events.eventAt = x.events.startAt.Add(-c.silence), x.events.eventAt.Add(-c.silence)
 			x.tendEvents()
 		})
 		streams, _ := s.owner().bal.Picker("shop").CountStreams("w")
 		open := s.owner().e.ListUnfinished("w")
-		if streams != c.streams || open.Requests != 1-streams || len(open.Answers) != c.answers {
+		if streams != c.streams || open.Requests != 1-streams || len(open.Answers) != 1 || open.Answers[0].Silence < c.silence {
 			t.Errorf("after %v: %d streams and %+v", c.silence, streams, open)
 		}
 	}

@@ -74,7 +74,7 @@ func (x *exchange) recordEvents() {
 		})
 	}
 	s.record = x.claim.BecomeStream(balancer.StreamInfo{Now: s.startAt, End: end, IsEvents: true, IsAnnounced: x.info.subscribes,
-		IsPinned: x.isPinned()})
+		IsCall: !x.info.isSafe, IsPinned: x.isPinned()})
 	s.record.NoteEvent(s.eventAt)
 }
 

@@ -14,9 +14,11 @@ const resumableSilence = 2 * time.Second
 // Answer is a request that would fail if its worker stopped now. The processes of an upgrade exchange it.
 type Answer struct {
 	Age     time.Duration `json:"age"`
-	Silence time.Duration `json:"silence"` // since a byte has moved in either direction
+	Silence time.Duration `json:"silence"` // since anything but a heartbeat has moved in either direction
 	// MayResume is set if the client has subscribed, and would reconnect. The response only looks like an answer.
 	MayResume bool `json:"may_resume"`
+	// IsQuiet is set for an event stream that has had no event for a while, and so is more likely a subscription.
+	IsQuiet bool `json:"quiet"`
 }
 
 // Unfinished is what an engine has open on one worker.
@@ -91,7 +93,14 @@ func (x *exchange) describeAnswer() (answer Answer, isAnswer bool) {
 	now := x.client.shard.now()
 	answer = Answer{Age: now - x.rec.sentAt, Silence: now - max(x.req.lastRead, x.resp.lastRead, x.progress.acks.lastAck)}
 	s := x.events
-	if s == nil || s.record == nil || s.record.IsAnswer(time.Now()) {
+	if s == nil || s.record == nil {
+		return answer, true
+	}
+	if !s.record.IsFlowing(time.Now()) {
+		answer.Silence = time.Since(s.eventAt)
+	}
+	answer.IsQuiet = time.Since(s.eventAt) >= quietTime
+	if s.record.IsAnswer(time.Now()) {
 		return answer, true
 	}
 	answer.MayResume = true

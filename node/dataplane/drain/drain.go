@@ -43,6 +43,8 @@ type Clients interface {
 type Drain struct {
 	Clients
 	Start, Deadline time.Time
+	// Grace is added for answers. They are cut before the stop signal, and would otherwise have had that long after it.
+	Grace time.Duration
 	// IsOwnTime is set if the app has chosen its drain time. Its streams then stay that long, and nothing stays longer.
 	IsOwnTime bool
 }
@@ -59,7 +61,7 @@ func (d Drain) Finish(ctx, linger context.Context) (cut int) {
 	if ctx.Err() == nil && d.IsOwnTime {
 		d.endLateStreams(ctx)
 	}
-	for ctx.Err() == nil && linger.Err() == nil && d.mayLinger() {
+	for ctx.Err() == nil && d.mayLinger(linger.Err() == nil) {
 		d.await(ctx, lookInterval)
 	}
 	if isCalledOff(ctx) {
@@ -77,11 +79,15 @@ func (d Drain) endLateStreams(ctx context.Context) {
 	d.await(ctx, spread)
 }
 
-func (d Drain) mayLinger() bool {
+func (d Drain) mayLinger(hasSuccessor bool) bool {
 	if d.IsOwnTime || time.Since(d.Start) >= LingerLimit {
 		return false
 	}
-	return slices.ContainsFunc(d.ListOpen().Answers, func(a web.Answer) bool { return !a.MayResume && a.Silence < lingerSilence })
+	isInGrace := time.Since(d.Deadline) < d.Grace
+	return slices.ContainsFunc(d.ListOpen().Answers, func(a web.Answer) bool {
+		isFlowing := hasSuccessor && a.Silence < lingerSilence
+		return !a.MayResume && (isInGrace || isFlowing)
+	})
 }
 
 func isCalledOff(ctx context.Context) bool {

@@ -12,6 +12,7 @@ import (
 
 const (
 	drainTime = 30 * time.Second
+	grace     = 10 * time.Second
 	forever   = 24 * time.Hour
 )
 
@@ -84,7 +85,7 @@ func (w *worker) findLongestPause() (longest time.Duration) {
 
 func newDrain(requests []request, isOwnTime bool) (Drain, *worker) {
 	w := &worker{began: time.Now(), requests: requests, streams: 1}
-	return Drain{Clients: w, Start: w.began, Deadline: w.began.Add(drainTime), IsOwnTime: isOwnTime}, w
+	return Drain{Clients: w, Start: w.began, Deadline: w.began.Add(drainTime), Grace: grace, IsOwnTime: isOwnTime}, w
 }
 
 // repeat returns the request at this interval, for a minute before and after the drain's start.
@@ -109,9 +110,9 @@ func TestOnlyFlowingAnswersOutlastTheDrainTime(t *testing.T) {
 		"a short answer":       {request{length: 5 * s}, false, forever, 5 * s, 0},
 		"a long answer":        {request{length: 9 * time.Minute}, false, forever, 9 * time.Minute, 0},
 		"an endless answer":    {request{length: forever}, false, forever, LingerLimit, 1},
-		"a silent request":     {request{length: forever, isSilent: true}, false, forever, drainTime, 1},
+		"a silent request":     {request{length: forever, isSilent: true}, false, forever, drainTime + grace, 1},
 		"a connection":         {request{length: forever, isConnection: true}, false, forever, drainTime, 1},
-		"without a successor":  {request{length: forever}, false, 0, drainTime, 1},
+		"without a successor":  {request{length: forever}, false, 0, drainTime + grace, 1},
 		"it gets in the way":   {request{length: forever}, false, time.Minute, time.Minute, 1},
 		"the app has its time": {request{length: forever}, true, forever, drainTime + LateSpread, 1},
 	} {
@@ -140,7 +141,7 @@ func TestNoSingleClientHoldsUpTheVisitorsOfAWorkerThatStopsFirst(t *testing.T) {
 		"a long answer":            {[]request{{start: -s, length: 20 * s}}, false, s, 20 * s, 0},
 		"a request that waits":     {[]request{{start: -s, length: forever, isSilent: true}}, false, 2 * s, 33 * s, 1},
 		"two requests that wait":   {slices.Repeat([]request{{start: -s, length: forever}}, 2), false, 2 * s, 33 * s, 2},
-		"a connection":             {[]request{{start: -s, length: forever, isConnection: true}}, false, 2 * s, 33 * s, 1},
+		"two connections":          {slices.Repeat([]request{{start: -s, length: forever, isConnection: true}}, 2), false, 2 * s, 33 * s, 2},
 		"one poll after the other": {repeat(request{length: 25 * s}, 25*s), false, 2 * s, 33 * s, 1},
 		"answers that overlap":     {repeat(request{length: 4 * s}, s/2), false, 4 * s, 4 * s, 0},
 		"a few that overlap":       {repeat(request{length: 9 * s}, 3*s), false, 10 * s, 41 * s, 0},

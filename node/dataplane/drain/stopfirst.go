@@ -27,6 +27,7 @@ type Door interface {
 // FinishFirst is Finish for a worker whose successor starts only after it, so that new clients wait. The worker goes on serving them for as
 // long as single requests take.
 func (d Drain) FinishFirst(ctx context.Context, door Door) (cut int) {
+	idle := 0 // connections that have outlasted a pause
 	for rest := patience; ctx.Err() == nil; rest *= 2 {
 		door.Pause()
 		pausedAt := time.Now()
@@ -34,9 +35,10 @@ func (d Drain) FinishFirst(ctx context.Context, door Door) (cut int) {
 			break
 		}
 		if !time.Now().Before(d.Deadline) {
-			d.awaitOverlapping(ctx)
+			d.awaitOverlapping(ctx, idle)
 			break
 		}
+		idle = d.ListOpen().Connections
 		door.Resume()
 		d.serve(ctx, rest, pausedAt)
 	}
@@ -91,10 +93,16 @@ func (d Drain) awaitWhileFinishing(ctx context.Context) (isFinished bool) {
 }
 
 // awaitOverlapping waits if several new requests are open. They are the site's usual load then, and no pause would ever find none.
-func (d Drain) awaitOverlapping(ctx context.Context) {
+func (d Drain) awaitOverlapping(ctx context.Context, idle int) {
 	countNew := func() int {
-		all, older := d.countWork(d.Start)
-		return all - older
+		open := d.ListOpen()
+		count := max(open.Connections-idle, 0)
+		for _, a := range open.Answers {
+			if a.Age < time.Since(d.Start) && !a.MayResume && !a.IsQuiet {
+				count++
+			}
+		}
+		return count
 	}
 	if countNew() > 1 {
 		d.lookUntil(ctx, min(maxPause, d.Deadline.Sub(d.Start)), func() bool { return countNew() == 0 })

@@ -72,11 +72,11 @@ function part() {
   ask();
 }
 
-// cut ends the connections that have outlasted the drain, once the app's handler of the stop signal has had a moment to say goodbye.
+// cut ends the connections that have outlasted the drain. On those without a response, the handler of the stop signal may say goodbye.
 function cut() {
-  setTimeout(() => {
-    for (const socket of process._getActiveHandles()) if (socket.server) socket.destroy();
-  }, 300).unref();
+  const listClients = () => process._getActiveHandles().filter((socket) => socket.server);
+  for (const socket of listClients()) if (socket._httpMessage) socket.destroy();
+  setTimeout(() => listClients().forEach((socket) => socket.destroy()), 400).unref();
 }
 
 // end has nothing of meshnode's keep the process alive any more, once it was told to end: neither the servers, to which nobody comes, nor the channel. It
