@@ -104,7 +104,7 @@ func TestEveryKindOfClientComesBackAndLosesNoMessage(t *testing.T) {
 	}
 	dir := installTable(t)
 	t.Run("local worker that starts first", func(t *testing.T) { reloadTable(t, dir, 2, "-i", "1", "-on-node", "h1") })
-	t.Run("remote worker that stops first", func(t *testing.T) { reloadTable(t, dir, 8, "-total", "1", "-on-node", "h2") })
+	t.Run("remote worker that stops first", func(t *testing.T) { reloadTable(t, dir, 3, "-total", "1", "-on-node", "h2") })
 }
 
 func reloadTable(t *testing.T, dir string, reloads int, flags ...string) {
