@@ -38,13 +38,14 @@ type StreamInfo struct {
 
 // Stream is the picker's record of an open WebSocket or event stream.
 type Stream struct {
-	info     StreamInfo
-	set      *streamSet
-	index    int // in set.open; -1 once it is ending or over
-	messages atomic.Uint64
-	isPinned atomic.Bool
-	eventAt  atomic.Int64 // of its last event, as the time since info.Now
-	turn     turnState
+	info      StreamInfo
+	set       *streamSet
+	index     int // in set.open; -1 once it is ending or over
+	messages  atomic.Uint64
+	isPinned  atomic.Bool
+	isFlowing atomic.Bool
+	sentAt    atomic.Int64 // of the worker's last message, as the time since info.Now
+	turn      turnState
 }
 
 // Pin sets StreamInfo.IsPinned afterwards. It needs no lock.
@@ -59,12 +60,13 @@ func (s *Stream) NoteReceived() {
 // NoteSent counts a read from the worker. It needs no lock.
 func (s *Stream) NoteSent(now time.Time) {
 	s.messages.Add(1)
+	s.sentAt.Store(int64(now.Sub(s.info.Now)))
 	s.set.sent.Add(1)
 	s.set.streamTime.Add(int64(s.set.noteOutput(now)))
 }
 
-// NoteEvent records that an event stream has carried more than a heartbeat. It needs no lock.
-func (s *Stream) NoteEvent(now time.Time) { s.eventAt.Store(int64(now.Sub(s.info.Now))) }
+// SetFlowing records whether an event stream carries more than a trickle. It needs no lock.
+func (s *Stream) SetFlowing(isFlowing bool) { s.isFlowing.Store(isFlowing) }
 
 // noteOutput returns the time since the worker's last message or response. A busy event loop has spent it on this one.
 func (s *streamSet) noteOutput(now time.Time) time.Duration {
@@ -331,7 +333,7 @@ func (p *Picker) HasSubscribers(worker string, now time.Time) bool {
 	}
 	set := &w.streams
 	set.hasSubscribers = set.hasSubscribers || slices.ContainsFunc(set.open, func(s *Stream) bool {
-		return now.Sub(s.info.Now) > longestAnswer && (!s.info.IsCall || !s.IsFlowing(now))
+		return now.Sub(s.info.Now) > longestAnswer && (!s.info.IsCall || !s.isFlowing.Load())
 	})
 	return set.hasSubscribers
 }

@@ -185,9 +185,7 @@ func TestBurstOfStreamsIsSpreadBeforeItIsMeasured(t *testing.T) {
 func TestDrainLetsAnswersOnOldEventStreamsFinish(t *testing.T) {
 	r := newStreamRig(t, 3, StreamInfo{IsEvents: true})
 	r.streams[0].Pin()
-	for range 100 {
-		r.streams[1].NoteSent(r.n)
-	}
+	r.streams[1].SetFlowing(true)
 	r.n = r.n.Add(time.Minute)
 	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
 	r.b.TendStreams(r.n.Add(17*time.Second), 0)
@@ -199,11 +197,11 @@ func TestDrainLetsAnswersOnOldEventStreamsFinish(t *testing.T) {
 func TestDrainLeavesAnAnswerUntilItFallsSilent(t *testing.T) {
 	r := newStreamRig(t, 1, StreamInfo{IsEvents: true})
 	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
-	lastEvent := r.n.Add(5 * time.Minute)
-	r.streams[0].NoteEvent(lastEvent)
-	r.b.TendStreams(lastEvent.Add(FinishTime-time.Second), 0)
+	r.streams[0].SetFlowing(true)
+	r.b.TendStreams(r.n.Add(5*time.Minute), 0)
 	early := r.ended
-	r.b.TendStreams(lastEvent.Add(FinishTime), 0)
+	r.streams[0].SetFlowing(false)
+	r.b.TendStreams(r.n.Add(6*time.Minute), 0)
 	if early != 0 || r.ended != 1 {
 		t.Errorf("%d have ended while events came, and %d in all", early, r.ended)
 	}
@@ -232,5 +230,18 @@ func TestSilentAnswerToACallIsNeverEndedEarly(t *testing.T) {
 	r.b.TendStreams(r.n.Add(time.Minute), 0)
 	if r.ended != 0 || r.streams[0].isMovable(r.n) {
 		t.Error("it has ended, or may move")
+	}
+}
+
+func TestYoungSubscriberLeavesTheOnlyWorkerOnceItIsSilent(t *testing.T) {
+	r := newStreamRig(t, 2, StreamInfo{IsEvents: true, IsAnnounced: true})
+	settings := DefaultSettings()
+	settings.IsAlone = true
+	r.p.Configure(settings)
+	r.p.DrainStreams("w", r.n, r.n.Add(30*time.Second))
+	r.streams[0].NoteSent(r.n.Add(2 * time.Second))
+	r.b.TendStreams(r.n.Add(3*time.Second), 0)
+	if r.ended != 1 || r.streams[0].index < 0 {
+		t.Errorf("%d have ended, want only the silent one", r.ended)
 	}
 }

@@ -38,6 +38,8 @@ type Settings struct {
 	BurstTimeout time.Duration
 	// NoRetry forbids giving a request to a second target after the first may have read it.
 	NoRetry bool
+	// IsAlone tells that the app has one worker, which may keep its subscribers in memory.
+	IsAlone bool
 	// NoConfine lets requests that harm others use every worker.
 	NoConfine bool
 	// Release is the last one that was rolled out.

@@ -11,7 +11,7 @@ const (
 	activeStreamInterval, idleStreamInterval = 100 * time.Millisecond, time.Second
 	// minMoveAge keeps a client from being moved again at once.
 	minMoveAge = 5 * time.Second
-	// FinishTime is for how long after its start, or its last event, an event stream may be a finite answer.
+	// FinishTime is for how long after its start an event stream may be a finite answer.
 	FinishTime = 30 * time.Second
 	// minGoodbye and maxGoodbye bound the time that a client has to notice the end of its stream.
 	minGoodbye, maxGoodbye = time.Second, 30 * time.Second
@@ -166,13 +166,17 @@ func (p *Picker) findMeanUtilization() float64 {
 
 // IsAnswer reports whether an event stream may be an answer that its client cannot resume, as from a language model. It needs no lock.
 func (s *Stream) IsAnswer(now time.Time) bool {
-	return s.info.IsEvents && !s.info.IsAnnounced && (s.info.IsCall || s.IsFlowing(now))
+	if !s.info.IsEvents || s.info.IsAnnounced {
+		return false
+	}
+	return s.info.IsCall || s.isFlowing.Load() || now.Sub(s.info.Now) < FinishTime
 }
 
-// IsFlowing reports whether an event stream has had an event lately, or many before. It needs no lock.
-func (s *Stream) IsFlowing(now time.Time) bool {
-	silence := now.Sub(s.info.Now) - time.Duration(s.eventAt.Load())
-	return silence < FinishTime || s.countRate(now) >= 1
+// IsYoungAndSpeaking reports whether a subscription looks like an answer all the same. It needs no lock.
+func (s *Stream) IsYoungAndSpeaking(now time.Time) bool {
+	const longestPause = 2 * time.Second
+	age, sentAt := now.Sub(s.info.Now), time.Duration(s.sentAt.Load())
+	return s.info.IsEvents && age < FinishTime && sentAt > 0 && age-sentAt < longestPause
 }
 
 // mayFinish reports whether a subscription may yet be carrying an answer, because it is young or belongs to a session of MCP.
@@ -193,7 +197,11 @@ func (p *Picker) drainSet(set *streamSet, utilization float64, now time.Time) bo
 	due, isEnding := set.drain.CountDue(len(set.open), utilization, now), set.drain.IsEnding(now)
 	for i := len(set.open) - 1; i >= 0 && due > 0; i-- {
 		s := set.open[i]
-		if s.IsAnswer(now) || s.mayFinish(now) && !isEnding {
+		mayFinish := s.mayFinish(now)
+		if p.set.IsAlone { // the news is in the successor's memory by now
+			mayFinish = s.IsYoungAndSpeaking(now)
+		}
+		if s.IsAnswer(now) || mayFinish && !isEnding {
 			continue
 		}
 		s.end(set.drain.TimeLeft(now), now)

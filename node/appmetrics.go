@@ -16,6 +16,9 @@ func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
 		if !n.cluster.State().Apps.Get(s.App).HasPlaceholder() {
 			appStats.Memory += n.sampler.Process(s.ServingPID).Memory
 		}
+		for _, old := range s.Finishing {
+			appStats.Memory += n.sampler.Process(old.PID).Memory
+		}
 		if s.State == supervisor.StateReady {
 			appStats.Workers++
 		}

@@ -155,10 +155,10 @@ func TestVisitorsWhoHaveWaitedForASlowStartAreServed(t *testing.T) {
 	}
 }
 
-// The answer takes longer than the drain time, and its worker has no handler for the stop signal.
+// The answer takes longer than the drain time and kill_timeout, and its worker has no handler for the stop signal.
 func TestFlowingAnswerOutlastsADeploy(t *testing.T) {
 	lab.Beside(t)
-	const words = 360
+	const words = 460
 	s := newCluster(t, 1)
 	s.startApp(t, 1, "-i", "1")
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.nodes[0].URL(80, fmt.Sprint("/answer?words=", words)), nil)
@@ -173,6 +173,9 @@ func TestFlowingAnswerOutlastsADeploy(t *testing.T) {
 	ticking, oldPIDs := s.openEvents(t, s.nodes[0], "?ticks"), suite.Pids(t, s.nodes[0])
 	s.nodes[0].Must("reload", "shop")
 	expectCutBetweenEvents(t, ticking)
+	lab.Eventually(t, patience/4, func() error {
+		return suite.AtLeast(strings.Count(mustRun(t, s.nodes[0], "list"), "1 old finishing"), 1)
+	})
 	text, err := io.ReadAll(response.Body)
 	if got := strings.Count(string(text), "word"); got != words || err != nil {
 		t.Errorf("%d of %d words, %v", got, words, err)

@@ -140,6 +140,11 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 			w.Connections = p.Open(s.Worker)
 		}
 	}
+	w.Finishing = len(s.Finishing)
+	for _, old := range s.Finishing {
+		w.Memory += c.opts.Sampler.Process(old.PID).Memory
+		w.Connections += c.plane.Balancer.Picker(s.App).Open(old.ID)
+	}
 	return w
 }
 

@@ -31,7 +31,7 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.BurstTimeout = orNothing(spec.Seconds(b.QueueTimeout), s.BurstTimeout)
 	s.NoRetry, s.Rolling, s.Held = b.NoRetry, app.Rollout.Open(), app.Rollout.Held()
 	s.NoConfine, s.Release = b.NoConfine, cmp.Or(app.Rollout.Stable, app.Release)
-	s.MovesStreams = app.MovesStreams()
+	s.MovesStreams, s.IsAlone = app.MovesStreams(), app.Placement.IsSingle()
 	if s.Rolling && !app.Rollout.HasCanary() && app.Web.IsHTTP() {
 		s.Newest = app.Release
 	}

@@ -58,6 +58,9 @@ func (p *Plane) carryOut(o order) (r reply) {
 		r.Streams, r.Staying = p.Balancer.Picker(o.App).CountStreams(o.Worker)
 	case endStreams:
 		p.Balancer.Picker(o.App).DrainStreams(o.Worker, o.Start, o.Deadline)
+		if !o.Start.After(time.Now()) {
+			engine.MovePolls(o.Worker)
+		}
 	case cutRequests:
 		r.Cut = engine.CutWorker(o.Worker)
 	case avoidPeer:

@@ -57,6 +57,16 @@ func (s *Supervisor) EndLingering(app string) {
 	}
 }
 
+// listFinishing returns the replaced workers that have outlasted their drain time.
+func (s *slot) listFinishing(main string) (finishing []Worker) {
+	for p := range s.alive.Range {
+		if p := p.(*workerProcess); p.isLate.Load() && p.ID != main {
+			finishing = append(finishing, Worker{ID: p.ID, PID: p.findServingPID()})
+		}
+	}
+	return finishing
+}
+
 // drain waits until the worker's clients are done, its process has ended, their time is over or the node must hurry.
 func (s *Supervisor) drain(p *workerProcess, how Departure) {
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -75,6 +85,7 @@ func (s *Supervisor) drain(p *workerProcess, how Departure) {
 	})
 	how.Start, how.Door = time.Now(), &door{worker: p}
 	how.Deadline, how.Grace = how.Start.Add(p.spec.Times.Drain), p.spec.Times.Kill
+	defer time.AfterFunc(p.spec.Times.Drain, func() { p.isLate.Store(true) }).Stop()
 	s.wg.Go(func() { p.limitSecondZero(ctx) })
 	if p.Channel != nil { // after half of the time, connections that are kept and not used are let go too
 		defer time.AfterFunc(p.spec.Times.Drain/2, func() { _ = p.Channel.Drain() }).Stop()

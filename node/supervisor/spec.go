@@ -309,6 +309,8 @@ type Status struct {
 	Cut        int    `json:"-"` // how many
 	// ServingPID is the process that runs the app: PID, or behind a launcher one of its descendants.
 	ServingPID int `json:"-"`
+	// Finishing has the ID and serving process of each replaced worker that lingers.
+	Finishing []Worker `json:"-"`
 	Trouble
 }
 

@@ -241,6 +241,7 @@ func statusOf(all []*slot) []Status {
 			out[i].CutFor, out[i].Cut = cut.release, cut.count
 		}
 		out[i].ServingPID = sl.findServingPID(out[i].PID)
+		out[i].Finishing = sl.listFinishing(out[i].Worker)
 		p := sl.serving.Load()
 		if p == nil {
 			continue

@@ -56,6 +56,7 @@ type retirement struct {
 	linger     context.Context // see Departure
 	endLinger  context.CancelFunc
 	cut        atomic.Int64 // see Exit
+	isLate     atomic.Bool  // it has outlasted its drain time
 }
 
 func (s *slot) newWorker(r workerRecord) *workerProcess {

@@ -179,14 +179,14 @@ func testSilentAnswerToAPostBecomesAStream(t *testing.T, at topology) {
 	for _, c := range []struct {
 		silence time.Duration
 		streams int
-	}{{0, 0}, {balancer.FinishTime, 1}} {
+	}{{0, 0}, {quietTime, 1}} {
 		s.owner().e.visitExchanges("w", func(x *exchange) {
-			x.events.startAt, x.events.eventAt = x.events.startAt.Add(-c.silence), x.events.eventAt.Add(-c.silence)
+			x.rec.respondedAt -= c.silence
 			x.tendEvents()
 		})
 		streams, _ := s.owner().bal.Picker("shop").CountStreams("w")
 		open := s.owner().e.ListUnfinished("w")
-		if streams != c.streams || open.Requests != 1-streams || len(open.Answers) != 1 || open.Answers[0].Silence < c.silence {
+		if streams != c.streams || open.Requests != 1-streams || len(open.Answers) != 1 || open.Answers[0].IsQuiet != (streams == 1) {
 			t.Errorf("after %v: %d streams and %+v", c.silence, streams, open)
 		}
 	}
@@ -246,5 +246,29 @@ func TestOnlySafeRequestsLeaveASilentPeer(t *testing.T) {
 	rest := <-results + "\n" + <-results
 	if first != "GET 200 elsewhere" || strings.Count(rest, "200 stalled") != 2 {
 		t.Errorf("got:\n%s\n%s", first, rest)
+	}
+}
+
+func TestHeartbeatIsNoFlow(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		every, pause time.Duration
+		size         int64
+		flows        bool
+	}{
+		"words":               {s / 2, 0, 10, true},
+		"words and a tool":    {s / 2, 40 * s, 10, true},
+		"words that are over": {s / 2, time.Minute, 10, false},
+		"progress":            {4 * s, 0, 30, true},
+		"a slow download":     {30 * s, 20 * s, 1 << 20, true},
+		"a heartbeat":         {10 * s, 0, 20, false},
+	} {
+		var m flowMeter
+		for now := time.Duration(0); now <= 2*time.Minute+c.pause; now += s / 2 {
+			m.measure(int64(min(now, 2*time.Minute)/c.every)*c.size, now)
+		}
+		if m.score >= minFlow != c.flows {
+			t.Errorf("%s: the score is %.1f", name, m.score)
+		}
 	}
 }

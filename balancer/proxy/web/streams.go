@@ -13,14 +13,14 @@ const (
 	commentChunk    = "2\r\n:\n\r\n"
 )
 
-// quietTime is for how long the event stream of a POST must be silent until it no longer counts as a request.
+// quietTime is how long a response has to begin to flow. The event stream of a POST counts as a request so long.
 const quietTime = 5 * time.Second
 
 // eventStream is the state of an exchange whose response is one.
 type eventStream struct {
-	record           *balancer.Stream // nil while it counts as a request
-	startAt, eventAt time.Time
-	endBy            time.Time // zero until it is to end
+	record  *balancer.Stream // nil while it counts as a request
+	startAt time.Time
+	endBy   time.Time // zero until it is to end
 }
 
 // opensStream reports whether a request will probably get a stream. Engine.IO's handshake decides on which worker its WebSocket will be.
@@ -51,8 +51,7 @@ func (x *exchange) watchEvents(resp *http1.Response) {
 		!bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte(eventStreamType)) {
 		return
 	}
-	now := time.Now()
-	x.events = &eventStream{startAt: now, eventAt: now}
+	x.events = &eventStream{startAt: time.Now()}
 	if getHeader(&resp.Message, "content-encoding") == nil {
 		x.resp.events = &eventScanner{}
 	}
@@ -75,16 +74,23 @@ func (x *exchange) recordEvents() {
 	}
 	s.record = x.claim.BecomeStream(balancer.StreamInfo{Now: s.startAt, End: end, IsEvents: true, IsAnnounced: x.info.subscribes,
 		IsCall: !x.info.isSafe, IsPinned: x.isPinned()})
-	s.record.NoteEvent(s.eventAt)
 }
 
 // tendEvents is called at each tick. It reports whether the exchange goes on.
 func (x *exchange) tendEvents() bool {
-	s, now := x.events, time.Now()
-	if s.record == nil && (now.Sub(s.eventAt) >= quietTime || now.Sub(s.startAt) >= balancer.FinishTime) {
+	s := x.events
+	if s.record == nil && (x.isQuiet() || time.Since(s.startAt) >= balancer.FinishTime) {
 		x.recordEvents()
 	}
+	if s.record != nil {
+		s.record.SetFlowing(x.isFlowing())
+	}
 	return x.tryEndEvents()
+}
+
+// isQuiet reports whether the response has begun a while ago, and carries no more than a trickle.
+func (x *exchange) isQuiet() bool {
+	return x.state == stateStreaming && x.client.shard.now()-x.rec.respondedAt >= quietTime && !x.isFlowing()
 }
 
 // forwardEvents is forwardBody for an event stream.
@@ -94,13 +100,8 @@ func (x *exchange) forwardEvents(b []byte) bool {
 		x.abortResponse()
 		return false
 	}
-	s, now := x.events, time.Now()
-	if x.resp.events.takeEvent() {
-		s.eventAt = now
-	}
-	if s.record != nil {
-		s.record.NoteSent(now)
-		s.record.NoteEvent(s.eventAt)
+	if x.events.record != nil {
+		x.events.record.NoteSent(time.Now())
 	}
 	x.pinNewSession()
 	return x.sendToClient(data, rest) && x.tryEndEvents()
@@ -144,7 +145,6 @@ type eventScanner struct {
 	isAfterCR bool
 	inEvent   bool // a field has begun since the last empty line
 	inLine    bool
-	hasEvent  bool // a field has begun since the caller has cleared this
 }
 
 // scan does nothing for a nil scanner.
@@ -159,7 +159,6 @@ func (s *eventScanner) scan(b []byte) {
 		switch {
 		case !isEnd:
 			s.inEvent, s.inLine = s.inEvent || !s.inLine && c != ':', true // a comment, as for a heartbeat, begins no event
-			s.hasEvent = s.hasEvent || s.inEvent
 			next := bytes.IndexAny(b, "\r\n")
 			if next < 0 {
 				return
@@ -175,13 +174,3 @@ func (s *eventScanner) scan(b []byte) {
 }
 
 func (s *eventScanner) isBetweenEvents() bool { return s == nil || !s.inEvent && !s.inLine }
-
-// takeEvent reports whether more than comments has come since the last call. A nil scanner cannot tell them apart.
-func (s *eventScanner) takeEvent() bool {
-	if s == nil {
-		return true
-	}
-	hasEvent := s.hasEvent
-	s.hasEvent = false
-	return hasEvent
-}

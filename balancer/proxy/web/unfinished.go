@@ -8,17 +8,18 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// resumableSilence is how long a young subscription may be silent, and still be taken for an answer.
-const resumableSilence = 2 * time.Second
+// longPollAge is the wait from which a GET is taken for a long poll. A younger one may be at work, and should not run twice.
+const longPollAge = 10 * time.Second
 
-// Answer is a request that would fail if its worker stopped now. The processes of an upgrade exchange it.
+// Answer is a request that is better finished by its worker. The processes of an upgrade exchange it.
 type Answer struct {
-	Age     time.Duration `json:"age"`
-	Silence time.Duration `json:"silence"` // since anything but a heartbeat has moved in either direction
+	Age       time.Duration `json:"age"`
+	IsFlowing bool          `json:"flowing"`
+	IsQuiet   bool          `json:"quiet"` // it has begun, and is more likely a subscription
 	// MayResume is set if the client has subscribed, and would reconnect. The response only looks like an answer.
 	MayResume bool `json:"may_resume"`
-	// IsQuiet is set for an event stream that has had no event for a while, and so is more likely a subscription.
-	IsQuiet bool `json:"quiet"`
+	// MayRepeat is set if the successor could take the request.
+	MayRepeat bool `json:"may_repeat"`
 }
 
 // Unfinished is what an engine has open on one worker.
@@ -46,7 +47,7 @@ func (e *Engine) ListUnfinished(worker string) (open Unfinished) {
 func (e *Engine) CutWorker(worker string) (failed int) {
 	e.visitExchanges(worker, func(x *exchange) {
 		answer, isAnswer := x.describeAnswer()
-		if isAnswer && !answer.MayResume {
+		if isAnswer && !answer.MayResume && !answer.MayRepeat {
 			failed++
 		}
 		switch {
@@ -60,6 +61,16 @@ func (e *Engine) CutWorker(worker string) (failed int) {
 		}
 	})
 	return failed
+}
+
+// MovePolls sends the waiting polls of Engine.IO away from a worker that gets no more requests. Their sessions are over, and their clients
+// would hear nothing until the poll ends.
+func (e *Engine) MovePolls(worker string) {
+	e.visitExchanges(worker, func(x *exchange) {
+		if x.info.session.isPolling && x.isRepeatable() {
+			x.repeatOnSuccessor()
+		}
+	})
 }
 
 // visitExchanges calls visit on the event loops, one after the other, and returns when all are done.
@@ -87,25 +98,17 @@ func (x *exchange) isRepeatable() bool {
 }
 
 func (x *exchange) describeAnswer() (answer Answer, isAnswer bool) {
-	if x.socket != nil || x.isRepeatable() {
-		return Answer{}, false
-	}
-	now := x.client.shard.now()
-	answer = Answer{Age: now - x.rec.sentAt, Silence: now - max(x.req.lastRead, x.resp.lastRead, x.progress.acks.lastAck)}
-	s := x.events
-	if s == nil || s.record == nil {
-		return answer, true
-	}
-	if !s.record.IsFlowing(time.Now()) {
-		answer.Silence = time.Since(s.eventAt)
-	}
-	answer.IsQuiet = time.Since(s.eventAt) >= quietTime
-	if s.record.IsAnswer(time.Now()) {
+	answer = Answer{Age: x.client.shard.now() - x.rec.sentAt, IsFlowing: x.isFlowing(), IsQuiet: x.isQuiet(), MayRepeat: x.isRepeatable()}
+	switch s := x.events; {
+	case x.socket != nil:
+		return answer, false
+	case answer.MayRepeat:
+		return answer, answer.Age < longPollAge && !x.info.session.isPolling
+	case s == nil || s.record == nil || s.record.IsAnswer(time.Now()):
 		return answer, true
 	}
 	answer.MayResume = true
-	hasSpoken := s.eventAt.After(s.startAt)
-	return answer, x.info.subscribes && answer.Age < balancer.FinishTime && hasSpoken && time.Since(s.eventAt) < resumableSilence
+	return answer, x.events.record.IsYoungAndSpeaking(time.Now())
 }
 
 func (x *exchange) repeatOnSuccessor() {

@@ -158,7 +158,7 @@ func workersBox(workers []api.WorkerStatus, colour bool, width int) string {
 	for _, w := range workers {
 		pid, load, cpu, memory, uptime := formatUsage(w)
 		cells := []string{strconv.FormatUint(w.ID, 10), w.App, layout.OrDash(w.Namespace), w.Worker, w.Node, layout.OrDash(w.Mode), pid,
-			uptime, fmt.Sprint(w.Restarts), cmp.Or(w.Problem, w.Status), load, cpu, memory,
+			uptime, fmt.Sprint(w.Restarts), describeWorkerState(w), load, cpu, memory,
 			fmt.Sprint(w.Connections)}
 		if !grouped {
 			cells = slices.Delete(cells, 2, 3)
@@ -196,4 +196,12 @@ func formatUsage(w api.WorkerStatus) (pid, load, cpu, memory, uptime string) {
 		uptime = layout.HumanDuration(w.Uptime)
 	}
 	return pid, load, cpu, memory, uptime
+}
+
+func describeWorkerState(w api.WorkerStatus) string {
+	state := cmp.Or(w.Problem, w.Status)
+	if w.Finishing > 0 {
+		return fmt.Sprintf("%s, %d old finishing", state, w.Finishing)
+	}
+	return state
 }

@@ -118,7 +118,8 @@ func reloadTable(t *testing.T, dir string, reloads int, flags ...string) {
 	}
 	lab.SelfSigned(t, own, "shop.test")
 	n.Must("cert", "import", certificate, filepath.Join(own, "key.pem"))
-	n.Must("start", append(flags, "-n", "table", "-host", "shop.test", "-tls", "manual", "-port", "3000", "-env", "LEDGER="+path,
+	n.Must("start", append(flags, "-n", "table", "-host", "shop.test", "-tls", "manual", "-port", "3000", "-protocol", "http",
+		"-env", "LEDGER="+path,
 		filepath.Join(dir, "server.js"))...)
 	startProgram(t, outside, "node", filepath.Join(dir, "clients.js"), n.URL(3000, ""))
 	startProgram(t, outside, "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server",

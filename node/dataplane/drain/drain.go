@@ -12,8 +12,6 @@ import (
 const (
 	// LingerLimit is how long a replaced worker may take for answers that still flow.
 	LingerLimit = 10 * time.Minute
-	// lingerSilence is the pause after which an answer no longer flows.
-	lingerSilence = 30 * time.Second
 	// LateSpread is the longest time for streams that have stayed until their app's own drain_timeout.
 	LateSpread = 15 * time.Second
 	// lookInterval is how often the open answers are listed while nobody waits for them.
@@ -85,8 +83,10 @@ func (d Drain) mayLinger(hasSuccessor bool) bool {
 	}
 	isInGrace := time.Since(d.Deadline) < d.Grace
 	return slices.ContainsFunc(d.ListOpen().Answers, func(a web.Answer) bool {
-		isFlowing := hasSuccessor && a.Silence < lingerSilence
-		return !a.MayResume && (isInGrace || isFlowing)
+		if a.MayResume || a.IsQuiet {
+			return false
+		}
+		return isInGrace || hasSuccessor && a.IsFlowing
 	})
 }
 

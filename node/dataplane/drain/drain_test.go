@@ -18,9 +18,9 @@ const (
 
 // request is open from its start for its length. One that finds the door shut goes to the successor.
 type request struct {
-	start, length          time.Duration
-	isSilent, isConnection bool
-	mayResume              bool
+	start, length                 time.Duration
+	isSilent, isConnection        bool
+	mayResume, mayRepeat, isQuiet bool
 }
 
 // worker implements Clients and Door. Times count from the drain's start.
@@ -53,9 +53,9 @@ func (w *worker) ListOpen() Open {
 		case r.isConnection:
 			open.Connections++
 		case r.isSilent:
-			open.Answers = append(open.Answers, web.Answer{Age: age, Silence: age})
+			open.Answers = append(open.Answers, web.Answer{Age: age, MayRepeat: r.mayRepeat})
 		default:
-			open.Answers = append(open.Answers, web.Answer{Age: age, MayResume: r.mayResume})
+			open.Answers = append(open.Answers, web.Answer{Age: age, IsFlowing: !r.isQuiet, IsQuiet: r.isQuiet, MayResume: r.mayResume})
 		}
 	}
 	return open
@@ -64,7 +64,7 @@ func (w *worker) ListOpen() Open {
 func (w *worker) EndStreams(time.Time, time.Time) { w.streams, w.endedAt = 0, w.now() }
 
 func (w *worker) Cut() int {
-	return len(slices.DeleteFunc(w.ListOpen().Answers, func(a web.Answer) bool { return a.MayResume }))
+	return len(slices.DeleteFunc(w.ListOpen().Answers, func(a web.Answer) bool { return a.MayResume || a.MayRepeat }))
 }
 
 func (w *worker) Drained(ctx context.Context) error {
@@ -111,6 +111,7 @@ func TestOnlyFlowingAnswersOutlastTheDrainTime(t *testing.T) {
 		"a long answer":        {request{length: 9 * time.Minute}, false, forever, 9 * time.Minute, 0},
 		"an endless answer":    {request{length: forever}, false, forever, LingerLimit, 1},
 		"a silent request":     {request{length: forever, isSilent: true}, false, forever, drainTime + grace, 1},
+		"a heartbeat":          {request{length: forever, isQuiet: true}, false, forever, drainTime, 1},
 		"a connection":         {request{length: forever, isConnection: true}, false, forever, drainTime, 1},
 		"without a successor":  {request{length: forever}, false, 0, drainTime + grace, 1},
 		"it gets in the way":   {request{length: forever}, false, time.Minute, time.Minute, 1},
@@ -145,6 +146,9 @@ func TestNoSingleClientHoldsUpTheVisitorsOfAWorkerThatStopsFirst(t *testing.T) {
 		"one poll after the other": {repeat(request{length: 25 * s}, 25*s), false, 2 * s, 33 * s, 1},
 		"answers that overlap":     {repeat(request{length: 4 * s}, s/2), false, 4 * s, 4 * s, 0},
 		"a few that overlap":       {repeat(request{length: 9 * s}, 3*s), false, 10 * s, 41 * s, 0},
+		"long ones that overlap":   {repeat(request{length: 20 * s}, 3*s), false, 20 * s, 52 * s, 0},
+		"a slow GET":               {[]request{{start: -s, length: 5 * s, isSilent: true, mayRepeat: true}}, false, s, 5 * s, 0},
+		"many long polls":          {repeat(request{length: 10 * s, isSilent: true, mayRepeat: true}, s/4), false, 2 * s, 33 * s, 0},
 		"pages that subscribe":     {repeat(request{length: 30 * s, mayResume: true}, 2*s), false, 2 * s, 33 * s, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -2,13 +2,14 @@ package drain
 
 import (
 	"context"
+	"math"
 	"time"
 )
 
 const (
 	// patience is how long visitors wait for requests of which none finishes.
 	patience = time.Second
-	// maxPause is how long they wait for several requests that overlap, or for a worker that has a queue of messages.
+	// maxPause is how long they wait while requests finish, or for a worker that has a queue of messages.
 	maxPause = 10 * time.Second
 	// hurriedSpread is the time for all streams to end while visitors wait.
 	hurriedSpread = 500 * time.Millisecond
@@ -58,35 +59,44 @@ func (d Drain) FinishFirst(ctx context.Context, door Door) (cut int) {
 	return cut
 }
 
-// countWork returns how many clients would lose something if the worker stopped now, and how many of them are known to be older than t.
-func (d Drain) countWork(t time.Time) (all, older int) {
+// work counts the clients that would lose something if the worker stopped now.
+type work struct {
+	all        int
+	older      int // known to be from before a given time
+	repeatable int
+}
+
+func (d Drain) countWork(t time.Time) (w work) {
 	open := d.ListOpen()
 	if d.IsOwnTime {
-		older = open.Staying
+		w.older = open.Staying
 	}
-	all = older + open.Connections
+	w.all = w.older + open.Connections
 	for _, a := range open.Answers {
 		if a.MayResume && a.Age < time.Since(d.Start) { // on a site whose pages subscribe, there is always a new one
 			continue
 		}
-		all++
+		w.all++
 		if a.Age > time.Since(t) {
-			older++
+			w.older++
+		}
+		if a.MayRepeat {
+			w.repeatable++
 		}
 	}
-	return all, older
+	return w
 }
 
-// awaitWhileFinishing reports whether all work has finished. It gives up when nothing has for a while.
+// awaitWhileFinishing reports whether all work has finished. It gives up when nothing has for a while. Long polls end all the time, so
+// the end of what could be repeated does not count.
 func (d Drain) awaitWhileFinishing(ctx context.Context) (isFinished bool) {
-	fewest, _ := d.countWork(d.Start)
-	progressAt := time.Now()
+	fewest, progressAt := math.MaxInt, time.Now()
 	d.lookUntil(ctx, maxPause, func() bool {
-		left, _ := d.countWork(d.Start)
-		if left < fewest {
-			fewest, progressAt = left, time.Now()
+		left := d.countWork(d.Start)
+		if left.all-left.repeatable < fewest {
+			fewest, progressAt = left.all-left.repeatable, time.Now()
 		}
-		isFinished = left == 0
+		isFinished = left.all == 0
 		return isFinished || time.Since(progressAt) >= patience
 	})
 	return isFinished
@@ -98,14 +108,14 @@ func (d Drain) awaitOverlapping(ctx context.Context, idle int) {
 		open := d.ListOpen()
 		count := max(open.Connections-idle, 0)
 		for _, a := range open.Answers {
-			if a.Age < time.Since(d.Start) && !a.MayResume && !a.IsQuiet {
+			if a.Age < time.Since(d.Start) && !a.MayResume && !a.IsQuiet && !a.MayRepeat {
 				count++
 			}
 		}
 		return count
 	}
 	if countNew() > 1 {
-		d.lookUntil(ctx, min(maxPause, d.Deadline.Sub(d.Start)), func() bool { return countNew() == 0 })
+		d.lookUntil(ctx, d.Deadline.Sub(d.Start), func() bool { return countNew() == 0 })
 	}
 }
 
@@ -113,8 +123,8 @@ func (d Drain) awaitOverlapping(ctx context.Context, idle int) {
 func (d Drain) serve(ctx context.Context, rest time.Duration, pausedAt time.Time) {
 	restEnd := time.Now().Add(rest)
 	for sleep(ctx, lookInterval) && time.Now().Before(d.Deadline) {
-		all, older := d.countWork(pausedAt)
-		if all == 0 || older == 0 && time.Now().After(restEnd) {
+		left := d.countWork(pausedAt)
+		if left.all == 0 || left.older == 0 && time.Now().After(restEnd) {
 			return
 		}
 	}
