@@ -61,3 +61,14 @@ func TestWatchFollowsTheSpec(t *testing.T) {
 	s.watchFiles(nil)
 	s.want("watched apps", len(s.watches), 0)
 }
+
+func TestWatchBeginsOnceItsUserExists(t *testing.T) {
+	s, dir := newIdleSupervisor(t), t.TempDir()
+	running := map[string]*Spec{"a": {App: "a", Dir: dir, Account: Account{User: "not-made-yet"}, Restart: Restart{Watch: []string{dir}}}}
+	defer s.watchFiles(nil)
+	s.watchFiles(running)
+	s.want("watched without the user", s.watches["a"].files != nil, false)
+	running["a"].Account.User = "" // the same spec, whose user can now be found
+	s.watchFiles(running)
+	s.want("watched", s.watches["a"].files != nil, true)
+}

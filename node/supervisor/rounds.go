@@ -75,11 +75,14 @@ func (m *monitor) watchFiles(running map[string]*Spec) {
 		}
 	}
 	for app, spec := range running {
-		if len(spec.Restart.Watch) > 0 && m.watches[app].spec == nil {
-			files, err := m.startWatch(spec)
-			if m.watches[app] = (appWatch{spec, files}); err != nil {
-				m.sup.log.Warn("files are not watched", "app", app, "err", err)
-			}
+		before := m.watches[app]
+		if len(spec.Restart.Watch) == 0 || before.files != nil {
+			continue
+		}
+		files, err := m.startWatch(spec) // again after a failure: a new server makes the app's user only for its first worker
+		m.watches[app] = appWatch{spec, files}
+		if err != nil && before.spec == nil {
+			m.sup.log.Warn("files are not watched for now", "app", app, "err", err)
 		}
 	}
 }
