@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"crypto/sha1"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -220,6 +222,26 @@ func testCutWorkerRepeatsOnlyWhatIsSafe(t *testing.T, at topology) {
 	got := <-results + "\n" + <-results
 	if failed != 2 || err == nil || !strings.Contains(got, "GET 200 successor") || !strings.Contains(got, "PUT 502") {
 		t.Errorf("%d have failed; the download ends with %v; the others:\n%s", failed, err, got)
+	}
+}
+
+// After a crash the client gets a reset too. SockJS in Node.js never returns after a mere end.
+func testCutAnswerEndsWithAReset(t *testing.T, at topology) {
+	s := at.site(t)
+	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "half")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	answer, err := http.ReadResponse(bufio.NewReader(s.send("POST / HTTP/1.1\r\nContent-Length: 0\r\n"+shopEnd)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	s.owner().e.CutWorker("w")
+	_, err = io.ReadAll(answer.Body)
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the answer ends with %v", err)
 	}
 }
 

@@ -33,6 +33,7 @@ var siteTests = map[string]func(*testing.T, topology){
 	"CookieFollowsTheClient":              testCookieFollowsTheClient,
 	"Cookies":                             testCookies,
 	"CookiesOfSeveralApps":                testCookiesOfSeveralApps,
+	"CutAnswerEndsWithAReset":             testCutAnswerEndsWithAReset,
 	"CutWorkerRepeatsOnlyWhatIsSafe":      testCutWorkerRepeatsOnlyWhatIsSafe,
 	"EndedEventStreamFails":               testEndedEventStreamFails,
 	"EndedWebSocketLosesNoMessage":        testEndedWebSocketLosesNoMessage,

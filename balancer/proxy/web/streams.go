@@ -120,7 +120,8 @@ func (x *exchange) tryEndEvents() bool {
 	if endBy.IsZero() || !x.resp.events.isBetweenEvents() && time.Now().Before(endBy) {
 		return true
 	}
-	// Firefox gives a page the response only with its first byte. Without one, the request would fail, which the client of MCP does not retry.
+	// Firefox gives a page the response only with its first byte. Without one, the request would fail, which the client of MCP does not
+	// retry.
 	if x.resp.sent == 0 && x.resp.events != nil && x.resp.out == http1.Chunked && !x.sendToClient([]byte(commentChunk), nil) {
 		return false
 	}
@@ -128,8 +129,8 @@ func (x *exchange) tryEndEvents() bool {
 	return false
 }
 
-// cutResponse ends a response so that its client sees an error, as after a crash. A missing last chunk does that without a reset, which
-// could destroy what the client has not read yet.
+// cutResponse ends an event stream so that its client sees an error. A missing last chunk does that without a reset, which could destroy
+// what the client has not read yet.
 func (x *exchange) cutResponse() {
 	c := x.client
 	if c.isStream() || x.resp.out != http1.Chunked {

@@ -54,8 +54,10 @@ func (e *Engine) CutWorker(worker string) (failed int) {
 		case x.socket != nil:
 		case x.isRepeatable():
 			x.repeatOnSuccessor()
-		case x.state >= stateStreaming:
+		case x.state >= stateStreaming && x.events != nil:
 			x.cutResponse()
+		case x.state >= stateStreaming: // as after a crash: SockJS in Node.js notices nothing but a reset
+			x.client.sock.Close(true)
 		default:
 			x.fail(&http1.StatusError{Status: 502, Reason: "the worker had to stop before it answered"})
 		}
