@@ -116,7 +116,7 @@ type WorkerStatus struct {
 	Load        float64 `json:"load"`         // busy share of its event loop, or of one core, in the last second; 0 to 1
 	Connections int     `json:"connections"`
 	Uptime      float64 `json:"uptime_seconds"`
-	Finishing   int     `json:"finishing,omitempty"` // replaced workers that still finish long answers; memory and connections include theirs
+	Finishing   int     `json:"finishing,omitempty"` // replaced workers that finish long answers; memory and connections count them
 }
 
 // Runs reports whether the worker runs. That of a static site runs within the node, and has no PID.

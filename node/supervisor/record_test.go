@@ -15,10 +15,13 @@ func TestStoredKeysAreExplicit(t *testing.T) {
 			check(typ.Elem())
 		case kind == reflect.Struct && strings.HasPrefix(typ.PkgPath(), "meshnode/"):
 			for _, f := range reflect.VisibleFields(typ) {
-				if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key == "" && f.IsExported() && !f.Anonymous {
+				key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+				if key == "" && f.IsExported() && !f.Anonymous {
 					t.Errorf("%s.%s has no key", typ, f.Name)
 				}
-				check(f.Type)
+				if key != "-" { // which is not stored
+					check(f.Type)
+				}
 			}
 		}
 	}

@@ -16,8 +16,8 @@ func (a App) KeepsStreams() bool {
 	return drain > 0 && drain != DefaultDrainSeconds && drain != a.WithDefaults().Timeouts.Drain
 }
 
-// DrainSeconds returns how long a worker's requests may take to finish. An app may be stored with DefaultAloneDrainSeconds, which suits only
-// connections: the node cannot tell a request on one from a client that never leaves.
+// DrainSeconds returns how long a worker's requests may take to finish. An app may be stored with DefaultAloneDrainSeconds, which suits
+// only connections: the node cannot tell a request on one from a client that never leaves.
 func (a App) DrainSeconds() float64 {
 	if a.Web.IsHTTP() && !a.KeepsStreams() {
 		return DefaultDrainSeconds

@@ -1,7 +1,7 @@
 package relay
 
 // Filter follows the bytes of a pair, so that its owner can end it in the way of its protocol. The pair's loop calls it.
-type Filter interface {
+type Filter interface { //nolint:interfacebloat // the loop needs all of these from one owner
 	// Attach is called once, before the other methods.
 	Attach(Handle)
 	// MayReadA is asked before each read from the first side. After a refusal, the filter calls Handle.Wake.

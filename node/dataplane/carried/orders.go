@@ -53,7 +53,7 @@ func Serve[Order, Reply any](l net.Listener, carryOut func(Order) Reply) {
 		_ = conn.SetDeadline(time.Now().Add(orderTimeout))
 		var order Order
 		if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&order) == nil {
-			_ = json.NewEncoder(conn).Encode(carryOut(order)) // Tell has not waited for it
+			_ = json.NewEncoder(conn).Encode(carryOut(order)) //nolint:errchkjson // Tell has not waited for it
 		}
 		conn.Close()
 	}
@@ -92,7 +92,7 @@ func send(folder string, order any) (conns []net.Conn) {
 			continue
 		}
 		_ = conn.SetDeadline(time.Now().Add(orderTimeout))
-		_ = json.NewEncoder(conn).Encode(order) // a process that has just ended needs no order
+		_ = json.NewEncoder(conn).Encode(order) //nolint:errchkjson // a process that has just ended needs no order
 		conns = append(conns, conn)
 	}
 	return conns

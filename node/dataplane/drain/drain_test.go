@@ -131,6 +131,7 @@ func TestOnlyFlowingAnswersOutlastTheDrainTime(t *testing.T) {
 
 func TestNoSingleClientHoldsUpTheVisitorsOfAWorkerThatStopsFirst(t *testing.T) {
 	const s = time.Second
+	connection := request{start: -s, length: forever, isConnection: true}
 	for name, c := range map[string]struct {
 		requests    []request
 		isOwnTime   bool
@@ -142,7 +143,7 @@ func TestNoSingleClientHoldsUpTheVisitorsOfAWorkerThatStopsFirst(t *testing.T) {
 		"a long answer":            {[]request{{start: -s, length: 20 * s}}, false, s, 20 * s, 0},
 		"a request that waits":     {[]request{{start: -s, length: forever, isSilent: true}}, false, 2 * s, 33 * s, 1},
 		"two requests that wait":   {slices.Repeat([]request{{start: -s, length: forever}}, 2), false, 2 * s, 33 * s, 2},
-		"two connections":          {slices.Repeat([]request{{start: -s, length: forever, isConnection: true}}, 2), false, 2 * s, 33 * s, 2},
+		"two connections":          {[]request{connection, connection}, false, 2 * s, 33 * s, 2},
 		"one poll after the other": {repeat(request{length: 25 * s}, 25*s), false, 2 * s, 33 * s, 1},
 		"answers that overlap":     {repeat(request{length: 4 * s}, s/2), false, 4 * s, 4 * s, 0},
 		"a few that overlap":       {repeat(request{length: 9 * s}, 3*s), false, 10 * s, 41 * s, 0},
