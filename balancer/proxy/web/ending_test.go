@@ -139,6 +139,17 @@ func testSleepingClientKeepsNoWorker(t *testing.T, at topology) {
 	}
 }
 
+func testWorkerThatHasClosedAWebSocketIsFree(t *testing.T, at topology) {
+	for _, isHTTP2 := range []bool{false, true} {
+		t.Run(fmt.Sprint("HTTP/2 ", isHTTP2), func(t *testing.T) {
+			s := at.site(t)
+			_, _, worker := s.openWebSocket(t, isHTTP2)
+			worker.Close()
+			s.awaitOpen(0)
+		})
+	}
+}
+
 func testEndedEventStreamFails(t *testing.T, at topology) {
 	for _, first := range []string{"", "data: a\n\n"} {
 		s := at.site(t)

@@ -83,6 +83,7 @@ var siteTests = map[string]func(*testing.T, topology){
 	"UpgradesCarryNoRequests":             testUpgradesCarryNoRequests,
 	"VaryIsNamedOnce":                     testVaryIsNamedOnce,
 	"WebSocketOnAStream":                  testWebSocketOnAStream,
+	"WorkerThatHasClosedAWebSocketIsFree": testWorkerThatHasClosedAWebSocketIsFree,
 	"WorkersGetAProxyHeader":              testWorkersGetAProxyHeader,
 	"WorkersReadTheSame":                  testWorkersReadTheSame,
 	"WorkersThatEnd":                      testWorkersThatEnd,
