@@ -275,11 +275,15 @@ func (r stallRig) checkLongCut(t *testing.T) {
 	begun := time.Now()
 	for _, conn := range held {
 		_ = conn.SetDeadline(begun.Add(2 * stallTimeout))
-		_, err := io.Copy(io.Discard, conn)
+		rest, err := io.ReadAll(conn)
 		took := time.Since(begun)
 		t.Logf("the %s ends after %.1f s: %v", conn.kind, took.Seconds(), err)
-		if !errors.Is(err, syscall.ECONNRESET) || took < stallTimeout {
-			t.Errorf("the %s was not reset after %s", conn.kind, stallTimeout)
+		isCut := errors.Is(err, syscall.ECONNRESET)
+		if conn.kind == "event stream" { // it fails by lacking its last chunk
+			isCut = err == nil && !strings.HasSuffix(string(rest), "0\r\n\r\n")
+		}
+		if !isCut || took < stallTimeout {
+			t.Errorf("the %s was not cut after %s", conn.kind, stallTimeout)
 		}
 		suite.CheckTime(t, "the reset", took, stallTimeout+2*time.Second)
 	}
