@@ -124,12 +124,12 @@ require('http').createServer((q, r) => {
 	}
 	stop := s.keepVisiting()
 	said, err := deployDuring("12000", "-drain-timeout", "2s") // the next release gets this limit
-	if err != nil || strings.Contains(said, "were cut") {
+	if err != nil || strings.Contains(said, " cut") {
 		t.Errorf("the slow request: %v\n%s", err, said)
 	}
 	stop()
 	said, _ = deployDuring("600000")
-	s.expectText(said, "connections were cut")
+	s.expectText(said, "1 open request or connection was cut")
 	s.Write("server.js", "throw new Error('broken')")
 	s.expectRefusal("deploy", "had to stop for it, and runs again")
 }

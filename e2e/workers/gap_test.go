@@ -8,8 +8,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// The cluster's only worker is replaced while it finishes a slow response. Clients wait for its successor on every server, including
-// servers that do not run the app.
+// The cluster's only worker is replaced while it finishes a slow response. Clients are served by it, and then wait for its successor, on
+// every server, including servers that do not run the app.
 func TestClientsWaitForTheOnlyWorker(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -24,7 +24,7 @@ func TestClientsWaitForTheOnlyWorker(t *testing.T) {
 	}
 	reloaded := make(chan lab.Result, 1)
 	go func() { reloaded <- nodes[0].Run("reload", "single") }()
-	lab.Eventually(t, 10*time.Second, func() error { // until the worker stops accepting requests
+	lab.Eventually(t, 10*time.Second, func() error { // until the worker is being replaced
 		ws, err := nodes[0].Workers()
 		if err == nil && (len(ws) == 0 || ws[0].Status != "draining") {
 			err = fmt.Errorf("not draining: %+v", ws)
@@ -35,8 +35,8 @@ func TestClientsWaitForTheOnlyWorker(t *testing.T) {
 	for _, n := range nodes {
 		go func() {
 			a, err := lab.Get(c, n.URL(3000, "/"))
-			if err == nil && a.PID == old.PID {
-				t.Errorf("%s: the former worker answers, which was to be replaced", n.Name)
+			for err == nil && a.PID == old.PID && t.Context().Err() == nil {
+				a, err = lab.Get(c, n.URL(3000, "/?ms=20"))
 			}
 			results <- err
 		}()
