@@ -57,7 +57,9 @@ require (
 )
 
 require (
+	github.com/andybalholm/brotli v1.3.0
 	github.com/jsimonetti/rtnetlink/v2 v2.3.0
+	github.com/maypok86/otter/v2 v2.4.0
 	github.com/prometheus/procfs v0.22.0
 	golang.org/x/text v0.42.0
 )

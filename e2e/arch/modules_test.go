@@ -57,6 +57,8 @@ var modules = map[string]string{
 	"github.com/miekg/dns":                  "DNS messages, for the cluster's own name; memberlist links it anyway",
 	"filippo.io/age":                        "encrypts snapshots and off-site backups as a stream, in a format that a common tool opens",
 	"golang.org/x/text":                     "reads a dump in UTF-16 as a stream",
+	"github.com/maypok86/otter/v2":          "decides which responses stay in memory",
+	"github.com/andybalholm/brotli":         "the encoding in which browsers get the smallest files",
 	"golang.org/x/sys":                      "system calls that syscall lacks",
 }
 
