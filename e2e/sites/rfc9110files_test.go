@@ -140,7 +140,7 @@ func rangeRules() []requirement {
 		{section: "9110 15.3.7", rule: "206 has the fields that 200 would have",
 			request: getFrom("static.test", "/folder/", rangeHeader),
 			want: "HTTP/1.1 206 …\nCache-Control: no-cache\n…Content-Type: text/html; charset=utf-8\nEtag: \"…\"\n" +
-				"Last-Modified: " + fileDate + "\nDate: {now}\nVary: Accept-Encoding\n…ind"},
+				"Last-Modified: " + fileDate + "\n…Date: {now}\n…ind"},
 		{section: "9110 15.3.7.1", rule: "a range is sent as its Content-Range says, and is not compressed",
 			request: getFrom("zip.test", "/long.txt", takesGzip+"Range: bytes=0-1499\n"),
 			want:    "HTTP/1.1 206 …\nContent-Range: bytes 0-1499/2000\n…\nContent-Length: 1500\n\n" + longText[:1500], lacks: "gzip"},

@@ -2,9 +2,13 @@ package dataplane
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/proxy/web/http1"
 	"meshnode/node/dataplane/files"
 )
 
@@ -13,10 +17,11 @@ type fileSource struct {
 	files.Source
 	server *files.Server
 	name   string
+	shelf  *cache.Shelf // nil without a folder
 }
 
-func newFileSource(s files.Source, server *files.Server) *fileSource {
-	return &fileSource{s, server, fmt.Sprintf("%p", s.Folder)} // connections keep the folder alive, so its address is unique
+func newFileSource(s files.Source, server *files.Server, shelf *cache.Shelf) *fileSource {
+	return &fileSource{s, server, fmt.Sprintf("%p", s.Folder), shelf} // connections keep the folder alive, so its address is unique
 }
 
 func (f *fileSource) Name() string { return f.name }
@@ -48,4 +53,22 @@ func (f *fileSource) Find(path string) bool {
 func (f *fileSource) Connect() (web.WorkerConn, error) {
 	fd, err := f.server.Connect(f.Source)
 	return web.WorkerConn{Side: relay.Side{FD: fd}}, err
+}
+
+func (f *fileSource) Shelf() *cache.Shelf { return f.shelf }
+
+func (f *fileSource) Read(path, version string) (web.File, error) {
+	c, err := f.Folder.Read(path, version, cache.MaxBody)
+	file := web.File{Body: c.Body, Version: c.Version, Lifetime: c.Lifetime}
+	for _, name := range slices.Sorted(maps.Keys(c.Header)) {
+		file.Headers = append(file.Headers, http1.Header{Name: []byte(name), Value: []byte(c.Header.Get(name))})
+	}
+	return file, err
+}
+
+func (f *fileSource) ListNeighbours(path string) (neighbours []string, isAppFile bool) {
+	if f.Assets == nil || f.Folder != nil && f.Folder.Find(path) {
+		return nil, false
+	}
+	return f.Assets.ListNeighbours(f.App, path)
 }

@@ -14,7 +14,7 @@ var metricLearnedDropped = []string{"node", "learned_dropped"}
 // suspect is a target that fails unusually often.
 func (p *Plane) Counts() []telemetry.Count {
 	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), p.admissionCounts(), p.datagramCounts(), p.connectionCounts(),
-		p.sharedTableCounts())
+		p.sharedTableCounts(), p.requests.cacheCounts())
 }
 
 func (p *Plane) connectionCounts() []telemetry.Count {
@@ -63,6 +63,21 @@ func (p *Plane) connectionCounts() []telemetry.Count {
 		}),
 		telemetry.Total("claims_taken_total", "Claims made on targets.", func() float64 { return float64(p.Balancer.Counts().Taken) }),
 		telemetry.Total("claims_returned_total", "Claims given back.", func() float64 { return float64(p.Balancer.Counts().Returned) }),
+	}
+}
+
+func (h *httpProxy) cacheCounts() []telemetry.Count {
+	return []telemetry.Count{
+		telemetry.Gauge("http_cache_bytes", "Memory that stored responses take.", func() float64 { return float64(h.store.Stats().Bytes) }),
+		telemetry.Total("http_cache_hits_total", "Requests answered from memory.",
+			func() float64 { return float64(h.engine.Stats().Stored) }),
+		telemetry.Total("http_former_assets_unasked_total",
+			"Requests for a former release's asset that went to a worker, as too many waited.",
+			func() float64 { return float64(h.engine.Stats().Unasked) }),
+		telemetry.Total("http_cache_loads_total", "Responses read into memory.",
+			func() float64 { return float64(h.store.Stats().Loads) }),
+		telemetry.Total("http_cache_refused_total", "Responses not read into memory, because their site has loaded too many lately.",
+			func() float64 { return float64(h.store.Stats().Refused) }),
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/proxy/web/cache"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/dataplane/files"
@@ -47,6 +48,7 @@ type httpProxy struct {
 	engine     *web.Engine
 	loops      redirectLoops
 	files      *files.Server
+	store      *cache.Store
 	perRequest atomic.Pointer[map[string]bool] // by app: whether its own ports are balanced per request
 	handshakes handshakeGroup
 	sites      siteState
@@ -72,7 +74,7 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 	h.peerPortClosed = make(chan struct{})
 	h.handshakes.init()
 	h.sites.passthrough.Store(&map[string]string{}) // an upgrade may come before the first configuration
-	h.files = files.New()
+	h.files, h.store = files.New(), cache.NewStore(cache.Limit)
 	p.routes.retire = func(w supervisor.Worker) { h.engine.Retire(w.App, w.ID) }
 	// Before an app's listener opens, the routes must show whether the app is balanced per request.
 	p.routes.isRouted = func(app string) bool {
@@ -88,6 +90,7 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 		OnRedirectLoop: func(app string, proxy netip.Addr) { h.loops.record(app, proxy, time.Now()) },
 		Node:           p.cluster.Node, Relay: relayEngine, Dialer: upstreamDialer{h}, Secrets: p.cookieKeys, TLSPort: h.httpsPort,
 		WrapsSessions: p.wrapsSessions,
+		IsHashed:      func(path string) bool { return p.opts.Deployed.Assets.IsHashed(path) },
 		Challenge:     p.opts.TLS.Challenge,
 		Logger:        p.log,
 		MaxStreams:    proxy.RelayLimit()})

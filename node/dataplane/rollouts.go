@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/proxy/web/cache"
 	"meshnode/balancer/stats"
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -27,6 +28,9 @@ type siteRollout struct {
 	current    atomic.Pointer[rolloutStats] // nil outside a rollout
 	canary     atomic.Pointer[web.Canary]
 	mixedUntil atomic.Pointer[time.Time] // until then, workers of a rolled-back release may still serve
+
+	hashed      atomic.Pointer[cache.Shelf] // the files that its workers have sent
+	hashedSince [2]uint64                   // the app's Modified and Release when the shelf was new
 }
 
 type rolloutStats struct {
@@ -35,7 +39,7 @@ type rolloutStats struct {
 }
 
 func (h *httpProxy) updateRollout(c *spec.Cluster, app spec.App) {
-	if h.sites.rollouts.updateSite(c, app); app.Web.IsHTTP() {
+	if h.sites.rollouts.updateSite(c, app, h.store); app.Web.IsHTTP() {
 		h.plane.Counters.ForApp(app).Routes.SetRelease(app.Release)
 	}
 }
@@ -57,7 +61,7 @@ func (h *httpProxy) newReleaseLookup(name string) func(target string) uint64 {
 	}
 }
 
-func (t *rolloutTracker) updateSite(c *spec.Cluster, app spec.App) {
+func (t *rolloutTracker) updateSite(c *spec.Cluster, app spec.App, store *cache.Store) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	site := t.byApp[app.Name]
@@ -65,6 +69,11 @@ func (t *rolloutTracker) updateSite(c *spec.Cluster, app spec.App) {
 		return
 	}
 	site.canary.Store(newCanary(c, app))
+	// Until a rollout is over, the old workers would send the same. Without the shelf they would have to, when they have least time.
+	if version := [2]uint64{app.Modified, app.Release}; site.hashedSince != version && !app.Rollout.Open() {
+		site.hashedSince = version
+		site.hashed.Swap(store.NewShelf()).Close()
+	}
 	current := &site.current
 	if active := current.Load(); active != nil && active.release > app.Release {
 		site.mixedUntil.Store(new(time.Now().Add(time.Minute)))
@@ -105,7 +114,12 @@ func (t *rolloutTracker) ensureSite(name string) *siteRollout {
 func (t *rolloutTracker) pruneSites(served map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.byApp, func(name string, _ *siteRollout) bool { return !served[name] })
+	for name, site := range t.byApp {
+		if !served[name] {
+			site.hashed.Load().Close()
+			delete(t.byApp, name)
+		}
+	}
 }
 
 func (h *httpProxy) newResponseRecorder(name string) func(worker string, status int) {

@@ -193,24 +193,24 @@ func TestTrialCountsAnswersByRelease(t *testing.T) {
 	record("old", 500)
 	app := spec.App{Name: "web", Standing: spec.Standing{Created: 7, Release: 2}}
 	app.Rollout = spec.Rollout{Stable: 1, Share: 10, Nodes: []string{"h1"}}
-	q.sites.rollouts.updateSite(c, app)
+	q.sites.rollouts.updateSite(c, app, q.store)
 	record("old", 499)
 	record("new", 200)
 	record("new", 500)
 	record("unknown", 500)
-	q.sites.rollouts.updateSite(c, app)
+	q.sites.rollouts.updateSite(c, app, q.store)
 	check(t, "answers", p.RolloutResponses()["web"], map[uint64]api.Answers{1: {Requests: 1}, 2: {Requests: 2, Failed: 1}})
 	canary := q.sites.rollouts.ensureSite("web").canary.Load()
 	check(t, "canary", *canary, web.Canary{ID: "7/2", Cookie: canary.Cookie, Share: 10, Nodes: []string{"h1"}})
 	for _, counter := range []*uint64{&app.Release, &app.Created} {
 		record("new", 200)
 		*counter++
-		q.sites.rollouts.updateSite(c, app)
+		q.sites.rollouts.updateSite(c, app, q.store)
 		check(t, "answers in the next trial", len(p.RolloutResponses()["web"]), 0)
 	}
 	app.Name = "other"
 	check(t, "another app has the same cookie", newCanary(c, app).Cookie == canary.Cookie, false)
-	q.sites.rollouts.updateSite(c, spec.App{Name: "web"})
+	q.sites.rollouts.updateSite(c, spec.App{Name: "web"}, q.store)
 	check(t, "over with the rollout", len(p.RolloutResponses()) == 0 && q.sites.rollouts.ensureSite("web").canary.Load() == nil, true)
 }
 
@@ -257,7 +257,7 @@ func (a testAssets) MayServe(app, _ string, path []byte) bool { return a.Find(ap
 func (testAssets) Find(app, _, path string) bool              { return app == "web" && path == "/old.js" }
 
 func TestFileSourceWithAssetsOnly(t *testing.T) {
-	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil)
+	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil, nil)
 	for path, want := range map[string]web.Presence{"/old.js": web.MaybeAsset, "/other.js": web.Absent} {
 		check(t, "look for "+path, f.Lookup([]byte(path)), want)
 		check(t, "find "+path, f.Find(path), want == web.MaybeAsset)

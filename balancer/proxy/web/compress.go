@@ -3,11 +3,13 @@ package web
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/klauspost/compress/gzip"
 
+	"meshnode/balancer/proxy/web/cache"
 	"meshnode/balancer/proxy/web/http1"
 	"meshnode/balancer/shares"
 )
@@ -164,18 +166,24 @@ func (c *compressor) compressChunk(b []byte, last bool) []byte {
 }
 
 // acceptsGzip reports whether Accept-Encoding lists gzip with a quality above zero.
-func acceptsGzip(r *http1.Request) (ok bool) {
-	for _, f := range r.Headers {
-		if !http1.Is(f.Name, "accept-encoding") {
-			continue
-		}
-		for coding := range bytes.SplitSeq(f.Value, []byte{','}) {
-			name, rest, _ := bytes.Cut(coding, []byte{';'})
-			if http1.Is(bytes.TrimSpace(name), "gzip") {
-				quality := bytes.TrimLeft(bytes.TrimSpace(rest), "qQ= ")
-				return len(bytes.Trim(quality, "0.")) > 0 || len(quality) == 0
-			}
+func acceptsGzip(r *http1.Request) bool {
+	return slices.ContainsFunc(r.Headers, func(f http1.Header) bool {
+		return http1.Is(f.Name, "accept-encoding") && parseEncodings(f.Value)&(1<<cache.Gzip) != 0
+	})
+}
+
+// parseEncodings returns those that a value of Accept-Encoding lists with a quality above zero.
+func parseEncodings(value []byte) (accepted cache.Encodings) {
+	for coding := range bytes.SplitSeq(value, []byte{','}) {
+		name, rest, _ := bytes.Cut(coding, []byte{';'})
+		name, quality := bytes.TrimSpace(name), bytes.TrimLeft(bytes.TrimSpace(rest), "qQ= ")
+		switch {
+		case len(quality) > 0 && len(bytes.Trim(quality, "0.")) == 0:
+		case http1.Is(name, "gzip"):
+			accepted |= 1 << cache.Gzip
+		case http1.Is(name, "br"):
+			accepted |= 1 << cache.Brotli
 		}
 	}
-	return false
+	return accepted
 }

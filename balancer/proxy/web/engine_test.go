@@ -57,6 +57,7 @@ func newSite(t testing.TB, name string, routes ...Route) *site {
 	s.secrets.Store(&[][]byte{[]byte("secret")})
 	s.e = New(Options{Node: name, Relay: r, Dialer: s, Secrets: func() [][]byte { return *s.secrets.Load() },
 		WrapsSessions: func(string) bool { return true },
+		IsHashed:      func(path string) bool { return strings.HasPrefix(path, "/assets/") },
 		Logger:        hclog.NewNullLogger()})
 	if len(routes) == 0 {
 		routes = []Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}

@@ -15,6 +15,7 @@ import (
 	"meshnode/balancer"
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/relay"
+	"meshnode/balancer/proxy/web/cache"
 )
 
 // slowFiles simulates a disk whose lookups block until release is closed. Every path exists except /api.
@@ -119,3 +120,9 @@ func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
 		t.Errorf("got %q, %v; want the worker's answer", got, err)
 	}
 }
+
+func (f *slowFiles) Shelf() *cache.Shelf { return nil }
+
+func (f *slowFiles) Read(string, string) (File, error) { return File{}, errors.ErrUnsupported }
+
+func (f *slowFiles) ListNeighbours(string) ([]string, bool) { return nil, false }

@@ -35,8 +35,11 @@ const (
 
 // shouldDropHeader reports whether a request header is not forwarded: internal headers, and proxy headers sent by a client.
 func (c *client) shouldDropHeader(name []byte) bool {
-	return isInternalHeader(name) || c.conn.Peer == "" && isProxyHeader(name)
+	return isInternalHeader(name) || c.isVisitor() && isProxyHeader(name)
 }
+
+// isVisitor is false for a peer and for the engine itself, whose requests have their forwarding headers already.
+func (c *client) isVisitor() bool { return c.conn.Peer == "" && c.conn.ownSite == nil }
 
 func isInternalHeader(name []byte) bool {
 	return len(name) > len(internalPrefix) && http1.Is(name[:len(internalPrefix)], internalPrefix)
@@ -65,7 +68,7 @@ func isProxyHeader(name []byte) bool {
 
 // appendForwarded appends the X-Forwarded-* and related headers, unless a forwarding peer has already added them.
 func (c *client) appendForwarded(b []byte, from *origin) []byte {
-	if c.conn.Peer != "" {
+	if !c.isVisitor() {
 		return b
 	}
 	start := len(b) + len(headerFor+": ")

@@ -18,6 +18,7 @@ type Policy struct {
 	AcquireConn     func(client netip.Addr) (release func())
 	Log             func(line []byte) // Log, if set, receives one JSON line per request. It must not block.
 	Compress        bool              // Compress enables gzip for text responses.
+	CompressesPages bool              // CompressesPages keeps the workers from doing so, which costs them more.
 	ResponseTimeout time.Duration     // ResponseTimeout limits the wait for a worker's response headers; 0 means no limit.
 	DownPage        func() []byte     // DownPage, if set, returns the 503 page while no worker is up, or nil. It must not block.
 	Stopped         bool              // Stopped rejects requests with 503.

@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/web/http1"
@@ -29,7 +30,9 @@ type requestInfo struct {
 	local      netip.AddrPort // address the client connected to; only for the PROXY protocol
 	port       int            // worker port; 0 for the main port
 	rules      *Rules         // nil if there are none or the forwarding peer applied them
-	sources    sources        // whether static files, workers or both may serve the request
+	usesStore  bool
+	hashedKey  []byte  // see storeLookup
+	sources    sources // whether static files, workers or both may serve the request
 }
 
 type acceptedEncoding struct {
@@ -42,6 +45,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	x.info = requestInfo{client: rt.client, minor: r.Minor, isHEAD: isHead(r), closeAfter: r.Close, isSafe: r.IsSafe(),
 		upgrade:  bytes.Clone(r.Upgrade),
 		bodyHeld: fromPeer && getHeader(&r.Message, headerBodyHeld) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
+	x.info.usesStore = rt.usesStore
 	if fromPeer {
 		x.info.queue = parseQueueInfo(getHeader(&r.Message, headerQueue))
 		x.info.queue.extraHold = parseHold(getHeader(&r.Message, headerHold))
@@ -63,11 +67,15 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 		}
 	}
 	if !fromPeer {
-		x.info.encoding.gzip = rt.site.Compress && r.Minor > 0 && acceptsGzip(r)
+		mayCompress := rt.site.Compress || rt.file != Absent || rt.hashedKey != nil
+		x.info.encoding.gzip = mayCompress && r.Minor > 0 && acceptsGzip(r)
 		x.info.encoding.weakTags = x.info.encoding.gzip && bytes.Contains(getHeader(&r.Message, "if-none-match"), []byte(`W/"`))
 		if x.rec.start = c.shard.now(); rt.site.Log != nil {
 			x.rec.line = rt.startLogLine(x.rec.line[:0], r)
 		}
+	}
+	if rt.site.CompressesPages && x.info.encoding.gzip && rt.hashedKey == nil && rt.file == Absent {
+		r.Headers = slices.DeleteFunc(r.Headers, func(f http1.Header) bool { return http1.Is(f.Name, "accept-encoding") })
 	}
 	x.subject.SetHost(r.Host)
 	x.info.session.unwrapRequest(r, fromPeer)

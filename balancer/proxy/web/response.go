@@ -140,6 +140,14 @@ func (x *exchange) rewriteResponse(up *upstream, resp *http1.Response, b []byte)
 	if !resp.HasDate {
 		resp.Headers = append(resp.Headers, x.client.shard.dateHeader())
 	}
+	isFile := up.target.Kind == kindFiles
+	if isFile && x.info.sources.appHeaders != nil {
+		addAppHeaders(resp, x.info.sources.appHeaders)
+	}
+	if x.mayKeepResponse(up, resp) {
+		isFile = true
+		x.loadHashed(false)
+	}
 	cookie := x.extractCookie(up, resp)
 	hasLocation := resp.Status/100 == 3 || resp.Status == 201
 	if hasLocation && up.dialed.Port != 0 {
@@ -155,7 +163,8 @@ func (x *exchange) rewriteResponse(up *upstream, resp *http1.Response, b []byte)
 		visit.markResponse(up, resp)
 	}
 	x.info.sticky.setCookie(resp, x.site.derived.cookieName, cookie)
-	if x.site.Compress && x.client.conn.Peer == "" {
+	isTextFile := isFile && !x.info.sources.sparesCPU && (resp.Status == 304 && x.info.encoding.weakTags || isCompressible(resp))
+	if (x.site.Compress || isTextFile) && x.client.conn.Peer == "" {
 		x.maybeCompress(resp)
 	}
 	return b

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"meshnode/balancer/proxy/web/cache"
 	"meshnode/balancer/proxy/web/http1"
 )
 
@@ -19,18 +20,33 @@ type routeResult struct {
 	path      []byte   // normalized
 	port      int      // worker port; 0 for the main port
 	sources   sources
+	storeLookup
 	origin
+}
+
+// storeLookup is what memory has for a request.
+type storeLookup struct {
+	usesStore bool
+	stored    *cache.Entry
+	isDue     bool   // the stored file of a worker is to be loaded again
+	hashedKey []byte // nil unless a worker's response could be kept; valid until the next request is read
 }
 
 // sources controls whether static files, workers or both may serve a request.
 type sources struct {
-	fileOnly *http1.StatusError // if set, sent instead of using a worker when no file matches
-	noFiles  bool               // skip static files: the matching one has stricter access rules
-	tryFiles bool               // files are eligible, and are checked again if the request queues
+	fileOnly   *http1.StatusError // if set, sent instead of using a worker when no file matches
+	noFiles    bool               // skip static files: the matching one has stricter access rules
+	tryFiles   bool               // files are eligible, and are checked again if the request queues
+	sparesCPU  bool               // a file is sent uncompressed
+	appHeaders []http1.Header     // for a file of another release
 }
 
 func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.StatusError) {
 	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
+	if c.conn.ownSite != nil {
+		rt.site, rt.sources.noFiles = c.conn.ownSite, true // also at a peer
+		return rt, nil
+	}
 	if refusal = c.findSite(r, &rt); refusal != nil || rt.reply != nil {
 		return rt, refusal
 	}
@@ -51,11 +67,28 @@ func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.
 	if rules := c.rulesFor(rt.site); rules != nil && rules.StripPrefix != "" {
 		stripPrefix(r, rt.path, rules.StripPrefix)
 	}
-	rt.sources.tryFiles = rt.site.Files != nil && rt.port == 0 && canServeFile(r) && !rt.sources.noFiles
-	if empty := rt.site.derived.filesEmpty; rt.sources.tryFiles && (empty == nil || !empty.Load()) {
-		rt.file = rt.site.Files.Lookup(r.Path)
+	if rt.port == 0 && canServeFile(r) {
+		c.findFile(r, &rt)
 	}
 	return rt, nil
+}
+
+// findFile looks in the order of precedence: the site's folder, files of other releases, and hashed files of its workers.
+func (c *client) findFile(r *http1.Request, rt *routeResult) {
+	files, canary := rt.site.Files, rt.site.derived.canary
+	rt.usesStore = c.conn.Peer == "" && (canary == nil || canary.Load() == nil) // a canary's visitors have their own files
+	rt.sources.tryFiles = files != nil && !rt.sources.noFiles
+	if empty := rt.site.derived.filesEmpty; rt.sources.tryFiles && (empty == nil || !empty.Load()) {
+		if rt.usesStore {
+			rt.stored = findStoredFile(files, r.Path)
+		}
+		if rt.file = Present; rt.stored == nil {
+			rt.file = files.Lookup(r.Path)
+		}
+	}
+	if rt.file == Absent && rt.usesStore && rt.sources.fileOnly == nil {
+		c.findHashed(r, rt)
+	}
 }
 
 // findSite sets rt.site from a peer's headers, the app that owns the port, or the host and path. For an ACME challenge it sets rt.reply.

@@ -55,6 +55,7 @@ type HeaderEdits struct {
 	lengths            uint64   // bit set of the name lengths in remove (capped at 63), to skip comparisons
 	add                []http1.Header
 	removesProxyHeader bool   // remove includes a header that the proxy itself adds
+	forbidsCompression bool   // add names an encoding, or no-transform
 	host               []byte // Host override, or nil
 }
 
@@ -78,6 +79,8 @@ func NewHeaderEdits(edits []HeaderEdit) *HeaderEdits {
 		}
 		if edit.Value != "" {
 			e.add = append(e.add, http1.Header{Name: []byte(edit.Name), Value: []byte(edit.Value)})
+			isFinal := lower == "cache-control" && strings.Contains(strings.ToLower(edit.Value), "no-transform")
+			e.forbidsCompression = e.forbidsCompression || isFinal || lower == "content-encoding"
 		}
 	}
 	return e
@@ -85,6 +88,16 @@ func NewHeaderEdits(edits []HeaderEdit) *HeaderEdits {
 
 func (e *HeaderEdits) shouldRemove(name []byte) bool {
 	return e.lengths>>min(len(name), 63)&1 != 0 && slices.ContainsFunc(e.remove, func(lower string) bool { return http1.Is(name, lower) })
+}
+
+// isAdded is false for nil edits.
+func (e *HeaderEdits) isAdded(name []byte) bool {
+	return e != nil && slices.ContainsFunc(e.add, func(f http1.Header) bool { return bytes.EqualFold(f.Name, name) })
+}
+
+// forbidsCompression is false for nil rules.
+func (r *Rules) forbidsCompression() bool {
+	return r != nil && r.ResponseHeaders != nil && r.ResponseHeaders.forbidsCompression
 }
 
 // apply edits headers in place.

@@ -51,6 +51,8 @@ var siteTests = map[string]func(*testing.T, topology){
 	"GuardsHoldForStrippedPaths":          testGuardsHoldForStrippedPaths,
 	"GuardsHoldOnEveryWayToAPath":         testGuardsHoldOnEveryWayToAPath,
 	"GuardsOfPagesHoldWithoutTheirEnding": testGuardsOfPagesHoldWithoutTheirEnding,
+	"HashedFileComesFromMemory":           testHashedFileComesFromMemory,
+	"OnlyWhatStrangersGetIsKept":          testOnlyWhatStrangersGetIsKept,
 	"LargeBodies":                         testLargeBodies,
 	"LargeMetadataAffectsOnlyItsCall":     testLargeMetadataAffectsOnlyItsCall,
 	"LargestHeadsAreServed":               testLargestHeadsAreServed,
@@ -108,6 +110,7 @@ func (at topology) site(t *testing.T, routes ...Route) *site {
 	copies := slices.Clone(routes)
 	for i, r := range copies {
 		site := *r.Site
+		copies[i].Hashed = nil
 		copies[i].Site, copies[i].Locations, copies[i].Named = &site, copyParts(r.Locations), copyParts(r.Named)
 	}
 	back := newSite(t, "b", copies...)

@@ -7,6 +7,6 @@
 //
 // Errors: failed loads are logged and retried. Meanwhile, requests go to the app.
 //
-// Read frameworks.go, layout.go and names.go (which files are public), manifest.go, ledger.go, site.go, table.go and idle.go (requests),
-// manager.go, loading.go, peers.go, then report.go.
+// Read frameworks.go, layout.go and names.go (which files are public), manifest.go, ledger.go, site.go, table.go, idle.go and
+// neighbours.go (requests), manager.go, loading.go, peers.go, then report.go.
 package assets

@@ -31,6 +31,7 @@ type assetFile struct {
 	span
 	url       string
 	immutable bool // browsers may cache it forever
+	isOfRoot  bool // the node has served it, and no worker
 }
 
 type folderRule struct {
@@ -108,7 +109,7 @@ func newManifest(b *bundleReader, rules []folderRule, shared []string) *manifest
 			case len(m.files) == maxReleaseFiles:
 				m.omitted++
 			default: // files under "root" never get Cache-Control, in any release
-				m.files = append(m.files, assetFile{extent, url, immutable && r.kind != rootKeyRule})
+				m.files = append(m.files, assetFile{extent, url, immutable && r.kind != rootKeyRule, r.kind == rootKeyRule})
 			}
 		}
 	}

@@ -1,0 +1,68 @@
+package assets
+
+import (
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+)
+
+// ListNeighbours implements files.Assets.
+func (mgr *Manager) ListNeighbours(app, encoded string) (neighbours []string, isAppFile bool) {
+	name, err := url.PathUnescape(encoded)
+	t := mgr.tableOf(app)
+	if err != nil || t == nil || !path.IsAbs(name) {
+		return nil, false
+	}
+	_, f := t.findFile(name)
+	if f == nil || f.isOfRoot {
+		return nil, false
+	}
+	for _, m := range t.serving {
+		if neighbour := m.findNeighbour(name); neighbour != "" {
+			neighbours = append(neighbours, (&url.URL{Path: neighbour}).EscapedPath())
+		}
+	}
+	return neighbours, true
+}
+
+// findNeighbour returns the file itself, or the one that is most like it: in its folder and of its kind, if possible. It is "" if
+// workers serve no file of the release.
+func (m *manifest) findNeighbour(name string) string {
+	if m.findFile(name) != nil {
+		return name
+	}
+	for dir := path.Dir(name); ; dir = path.Dir(dir) {
+		found := m.findBelow(strings.TrimSuffix(dir, "/")+"/", path.Ext(name))
+		if found != "" || dir == "/" {
+			return found
+		}
+	}
+}
+
+// findBelow prefers a file with the extension that is in dir itself.
+func (m *manifest) findBelow(dir, ext string) (found string) {
+	first, _ := slices.BinarySearchFunc(m.files, dir, func(f assetFile, dir string) int { return strings.Compare(f.url, dir) })
+	for _, f := range m.files[first:] {
+		rest, isBelow := strings.CutPrefix(f.url, dir)
+		switch {
+		case !isBelow:
+			return found
+		case f.isOfRoot:
+		case path.Ext(rest) == ext && !strings.Contains(rest, "/"):
+			return f.url
+		case found == "" || path.Ext(rest) == ext:
+			found = f.url
+		}
+	}
+	return found
+}
+
+// IsHashed implements files.Assets. Elsewhere than in a bundler's folder, a medium with a hash is likely an upload, which can be deleted.
+func (mgr *Manager) IsHashed(name string) bool {
+	if _, isImmutable := cutImmutableFolder(name); isImmutable {
+		return mayBePublic(name)
+	}
+	isBuilt := !isMedia(name) || strings.Contains(name, "/assets/")
+	return isBuilt && mayBePublic(name) && rateHash(name) != noHash
+}
