@@ -35,6 +35,11 @@ type Recipe struct {
 	PM2           *PM2Start // the command that Script comes from, if any
 }
 
+// RendersPages reports whether a framework's server sends the pages. Few of these compress them, and none cheaply.
+func (r Recipe) RendersPages() bool {
+	return r.Script != "" && slices.Contains([]string{"Next.js", "Nuxt", "SvelteKit", "Astro", "React Router", "Angular"}, r.Kind)
+}
+
 // CommandLine returns Script and Args joined by spaces.
 func (r Recipe) CommandLine() string { return strings.Join(append([]string{r.Script}, r.Args...), " ") }
 

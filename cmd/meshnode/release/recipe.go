@@ -81,6 +81,10 @@ func (d *draft) chooseRecipe(old spec.App) (kinds.Recipe, error) {
 	if r.PortPerWorker && old.Name == "" {
 		err = errors.Join(err, d.flags.SetDefault("mode", string(spec.ModePort)))
 	}
+	isSite := d.flags.IsSet("host") || d.flags.IsSet("path")
+	if r.RendersPages() && isSite && old.Name == "" {
+		err = errors.Join(err, d.flags.SetDefault("compress", "true"))
+	}
 	d.folder.Kind, d.folder.TracksStart = r.Kind, true
 	if old.Name == "" && r.IsFramework {
 		d.Logf("detected %s: %s", r.Kind, cmp.Or(strings.TrimSpace(r.CommandLine()), "serving the files in "+r.Root))
