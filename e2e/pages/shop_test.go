@@ -24,7 +24,7 @@ const (
 	staticKeys  = "root: public, spa: true"
 )
 
-// shopServer sets X-Worker on files, so a test can tell whether the app or meshnode sent them. Its pages are cacheable, as in Next.js.
+// shopServer sets X-Worker on files, so a test can tell whether the app's headers apply. Its pages are cacheable, as in Next.js.
 const shopServer = `const fs = require('fs'), version = fs.readFileSync('VERSION', 'utf8');
 if (version.endsWith('broken')) throw new Error('no settings');
 require('http').createServer((req, res) => {
@@ -105,11 +105,17 @@ type response struct {
 
 // get sends a request with headers such as "Accept: text/html". On an error, the status is 0 and the body is the error text.
 func (s *shop) get(n *lab.Node, path string, headers ...string) response {
-	req, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, n.URL(80, path), nil)
+	return s.getURL(n.URL(80, path), headers...)
+}
+
+func (s *shop) getURL(url string, headers ...string) response {
+	req, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		return response{body: err.Error()}
 	}
-	req.Host = "shop.test"
+	if req.URL.Port() != "7947" {
+		req.Host = "shop.test"
+	}
 	for _, line := range headers {
 		name, value, _ := strings.Cut(line, ": ")
 		req.Header.Add(name, value)
