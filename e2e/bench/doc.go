@@ -16,5 +16,6 @@
 // cost.go (processor time, memory), restarts.go, logs.go, alone.go (an app without a supervisor), proxies.go (before which a load balancer stands),
 // server.go (what stands behind it), wrk.go, forward.go (what passing on costs), skew.go (uneven servers and work), lost.go (servers and workers that
 // die or stop), overload.go (more than can be served), rates.go (rising load), burst.go (many connections at once), directives.go (rules of sites),
-// nodeapp.go (idle servers, and the cost to workers), http2.go, proxytables.go, report.go (RESULTS.md), tables.go.
+// nodeapp.go (idle servers, and the cost to workers), http2.go, files.go (what a page loads), proxytables.go,
+// report.go (RESULTS.md), tables.go.
 package main

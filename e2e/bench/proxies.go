@@ -22,6 +22,7 @@ const (
 	kindDirectives = "directives"
 	kindHTTP2      = "http2"
 	kindBuilds     = "builds"
+	kindFiles      = "files"
 )
 
 // The fronts.
@@ -58,6 +59,8 @@ func proxyJobs() []job {
 	add(kindIdleFront, idleFront, "", nginx, haproxy, meshnode)
 	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
 	add(kindHTTP2, "http2", "", nginxHTTPS, haproxyHTTPS, meshHTTPS)
+	add(kindFiles, filesName, "", nginxHTTPS, meshHTTPS)
+	add(kindFiles, filesName, guardedFiles, nginxHTTPS, meshHTTPS)
 	add(kindDirectives, directives, "", meshHTTP)
 	add(kindBuilds, builds, "", meshHTTP, meshHTTP2)
 	for _, mode := range skewModes {
@@ -87,7 +90,7 @@ func proxyJobs() []job {
 func (j job) isFront() bool {
 	switch j.Kind {
 	case kindForward, kindHeld, kindSkew, kindRates, kindCell, kindLost, kindOverload, kindDirectives, kindHTTP2, kindBuilds,
-		kindIdleFront, kindWorkerTime:
+		kindIdleFront, kindWorkerTime, kindFiles:
 		return true
 	}
 	return false
@@ -124,6 +127,8 @@ func runFront(ctx context.Context, j job, r *result) (err error) {
 		err = runHeld(ctx, j, f, r)
 	case kindHTTP2:
 		err = runHTTP2(ctx, j, f, r)
+	case kindFiles:
+		err = runFiles(ctx, j, f, r)
 	case kindBuilds:
 		err = runBuilds(ctx, j, r)
 	case kindWorkerTime:

@@ -22,7 +22,7 @@ func contenders(results []result, name, mode string) []string {
 // proxyTables are all tables beside load balancers.
 func proxyTables(results []result) string {
 	return forwardTable(results) + nodeAppTable(results) + workerTimeTable(results) + idleFrontTable(results) +
-		http2Table(results) + heldTable(results) + directivesTable(results) + buildsTable(results) +
+		http2Table(results) + filesTable(results) + heldTable(results) + directivesTable(results) + buildsTable(results) +
 		skewTable(results) + ratesTable(results) + cellTable(results) + lostTable(results) + overloadTable(results) + workersTable(results) + burstTable(results)
 }
 

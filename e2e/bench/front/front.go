@@ -62,7 +62,14 @@ type Service struct {
 	Slots   int               // Slots is how many requests a server handles at once, and about the most that it is given; 0 = no bound.
 	Nodes   int               // Nodes is on how many nodes meshnode runs them; their names are s1, s2, ...
 	Node    bool              // Node says that the command is an unmodified Node.js app, which listens at the port in APP_PORT.
+	Site    *Site             // Site, if set, is what NGINX and meshnode do besides passing requests on.
 	Door    bool              // Door says that a node of meshnode that runs no server comes first.
+}
+
+// Site is a folder of files before the servers. Its front compresses their text, and redirects /old/ to /new/.
+type Site struct {
+	Root     string // NGINX sends a file's copy that ends in .gz, if it has one.
+	Password string // Password, if set, is the user:password that guards all of it.
 }
 
 // doorPort is where clients connect.

@@ -105,6 +105,7 @@ func (m *Mesh) start(ctx context.Context, s Service) error {
 	if m.edge {
 		args = append(args, "-access-log", "-rate-limit", strconv.Itoa(limitEach)+"/s")
 	}
+	args = append(args, s.Site.listFlags()...)
 	env := maps.Clone(s.Env)
 	if env == nil {
 		env = make(map[string]string)
@@ -126,6 +127,17 @@ func (m *Mesh) start(ctx context.Context, s Service) error {
 	m.started = args
 	_, err := m.verb(ctx, "start", args...)
 	return err
+}
+
+func (s *Site) listFlags() []string {
+	if s == nil {
+		return nil
+	}
+	flags := []string{"-root", s.Root, "-compress", "-redirect", "/old/*=/new/*"}
+	if s.Password != "" {
+		flags = append(flags, "-basic-auth", s.Password)
+	}
+	return flags
 }
 
 // Change changes the app by flags, while it runs.

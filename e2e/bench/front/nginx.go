@@ -46,13 +46,32 @@ func nginxHTTP(p *proxy, backends []string, _ int) (plan, error) {
 		tls = fmt.Sprintf("ssl_certificate %[1]s; ssl_certificate_key %[1]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_session_cache shared:s:10m;", filepath.Join(p.dir, serverFile))
 	}
 	ssl := map[bool]string{true: " ssl http2"}[p.secure]
+	site, location, err := p.describeSite()
+	if err != nil {
+		return plan{}, err
+	}
 	return p.nginx("", fmt.Sprintf(`http { %s keepalive_requests 1000000000; keepalive_timeout 600s;
   client_body_temp_path t1; proxy_temp_path t2; fastcgi_temp_path t3; uwsgi_temp_path t4; scgi_temp_path t5;
   upstream b { %s keepalive 256; keepalive_requests 1000000000; }
-  server { listen 127.0.0.1:%d%s backlog=8192 reuseport; %s
-    location / { %s proxy_pass http://b; proxy_http_version 1.1; proxy_set_header Connection ""; proxy_connect_timeout 1s; proxy_read_timeout 5s;
+  server { listen 127.0.0.1:%d%s backlog=8192 reuseport; %s %s
+    location %s { %s proxy_pass http://b; proxy_http_version 1.1; proxy_set_header Connection "";
+      proxy_connect_timeout 1s; proxy_read_timeout 5s;
       proxy_next_upstream error timeout; proxy_request_buffering off; client_max_body_size 0; proxy_buffers 16 32k; proxy_max_temp_file_size 0; } } }
-`, log, servers, doorPort, ssl, tls, limit))
+`, log, servers, doorPort, ssl, tls, site, location, limit))
+}
+
+// describeSite returns NGINX's directives for the service's Site, and the location that passes requests on.
+func (p *proxy) describeSite() (directives, location string, err error) {
+	if p.site == nil {
+		return "", "/", nil
+	}
+	directives = "root " + p.site.Root + `; open_file_cache max=1000; open_file_cache_errors on; gzip_static on; gzip_vary on;
+    location /old/ { rewrite ^/old/(.*) /new/$1 permanent; } location / { try_files $uri @app; } gzip on; gzip_proxied any;`
+	if p.site.Password == "" {
+		return directives, "@app", nil
+	}
+	users, err := p.write("htpasswd", strings.Replace(p.site.Password, ":", ":{PLAIN}", 1))
+	return directives + " auth_basic site; auth_basic_user_file " + users + ";", "@app", err
 }
 
 func nginxPolicy(policy string) string {

@@ -25,6 +25,7 @@ type proxy struct {
 	edge   bool // it writes a log, and limits clients
 	setup  func(p *proxy, backends []string, slots int) (plan, error)
 
+	site    *Site
 	servers []*process
 	front   *process
 	version []string
@@ -33,6 +34,7 @@ type proxy struct {
 // Open implements Front.
 func (p *proxy) Open(ctx context.Context, s Service) error {
 	var backends []string
+	p.site = s.Site
 	if p.tls || p.secure {
 		if err := writeCerts(p.dir); err != nil {
 			return err
