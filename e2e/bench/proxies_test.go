@@ -37,7 +37,9 @@ func TestProxyTables(t *testing.T) {
 		all = append(all, r)
 	}
 	text := proxyTables(all)
-	if n, want := strings.Count(text, "\n| "), len(all)+6+2*15; n != want { // six fronts of Node.js stand in two of the 15 tables
+	fileRows := len(listFileLoads("", "")) + len(listFileLoads("", guardedFiles)) - 4 // in place of their four jobs
+
+	if n, want := strings.Count(text, "\n| "), len(all)+6+fileRows+2*16; n != want { // six fronts of Node.js stand in two of the 16 tables
 		t.Errorf("%d rows, want %d:\n%s", n, want, text)
 	}
 	for _, want := range []string{"apt-get install caddy", "| meshnode, round robin | ", "| haproxy tls | 1.50 |",
