@@ -122,8 +122,9 @@ func reloadTable(t *testing.T, dir string, reloads int, flags ...string) {
 		"-env", "LEDGER="+path,
 		filepath.Join(dir, "server.js"))...)
 	startProgram(t, outside, "node", filepath.Join(dir, "clients.js"), n.URL(3000, ""))
-	startProgram(t, outside, "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server",
-		"--ignore-certificate-errors", "--host-resolver-rules=MAP shop.test "+n.IP, "--user-data-dir="+t.TempDir(), "http://shop.test:3000/?chromium")
+	startProgram(t, outside, "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
+		"--no-proxy-server", "--ignore-certificate-errors", "--host-resolver-rules=MAP shop.test "+n.IP, "--user-data-dir="+t.TempDir(),
+		"http://shop.test:3000/?chromium")
 	startProgram(t, outside, "env", "HOME="+t.TempDir(), "firefox-esr", "--headless", "--profile", newFirefoxProfile(t, n.IP, certificate),
 		"http://shop.test:3000/?firefox")
 	awaitAllOnWorker(t, n, path)
