@@ -20,7 +20,7 @@ import (
 func TestResolversGetEveryKindOfAnswer(t *testing.T) {
 	lab.Beside(t)
 	s := newSite(t)
-	for _, r := range append(s.Resolvers(), internet.StartTCPResolver(t, s.Lab)) {
+	for _, r := range append(s.Resolvers(), internet.StartTCPResolver(t, s.Lab), internet.StartCaseMixingResolver(t, s.Lab)) {
 		mixed, err := r.Lookup("ShOp.eXample.COM")
 		servers, serversErr := r.Client().LookupNS(t.Context(), clusterName+".")
 		if errors.Join(err, serversErr) != nil || len(mixed) != 3 || len(servers) != 3 {

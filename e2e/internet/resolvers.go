@@ -27,7 +27,7 @@ type Resolver struct {
 	lab  *lab.Lab
 }
 
-// Both minimise the names that they ask for (RFC 9156), and do not fall back from that. Unbound also mixes their case.
+// Both minimise the names that they ask for (RFC 9156), and do not fall back from that.
 const (
 	unboundConfig = `server:
  interface: %[2]s
@@ -41,7 +41,6 @@ const (
  do-ip6: no
  module-config: "iterator"
  qname-minimisation-strict: yes
- use-caps-for-id: yes
 `
 	bindConfig = `options { directory "%[1]s"; pid-file none; session-keyfile none; listen-on { %[2]s; }; listen-on-v6 { none; };
   allow-query { any; }; allow-recursion { any; }; dnssec-validation no; qname-minimization strict; };
@@ -72,6 +71,13 @@ func startUnbound(t *testing.T, l *lab.Lab, more string) Resolver {
 func StartTCPResolver(t *testing.T, l *lab.Lab) Resolver {
 	t.Helper()
 	return startUnbound(t, l, "tcp-upstream: yes")
+}
+
+// StartCaseMixingResolver adds a resolver that mixes the case of names (DNS 0x20). It is not for tests with faults: Unbound takes
+// three timeouts for a server that cannot do that, and then spends a minute on comparing the answers of all, the silent ones too.
+func StartCaseMixingResolver(t *testing.T, l *lab.Lab) Resolver {
+	t.Helper()
+	return startUnbound(t, l, "use-caps-for-id: yes")
 }
 
 // Resolvers returns both.
