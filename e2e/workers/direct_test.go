@@ -101,36 +101,30 @@ func TestStoppedWorker(t *testing.T) {
 	})
 }
 
-// A reload, a crash of the node and an upgrade lose nothing, and the workers accept by themselves after each as before.
+// A reload and an upgrade lose nothing. A crash of the node loses only a connection that it has accepted and not yet passed on. After
+// each, the workers accept by themselves as before.
 func TestSocketsOfWorkersOutliveTheNode(t *testing.T) {
 	lab.Beside(t)
 	bothWays(t, func(t *testing.T, l *lab.Lab, n *lab.Node, sockets int) {
 		kept := l.Client(false)
-		load := lab.StartLoad(200, []*http.Client{l.Client(true), kept}, []string{n.URL(3000, "/")})
 		for what, do := range map[string]func(){
 			"reload":  func() { n.Must("reload", "web") },
 			"upgrade": func() { n.Must("upgrade", fixture.Another(t, "meshnode-next")) },
-			"crash": func() {
-				inner := n.Inner()
-				if err := syscall.Kill(inner, syscall.SIGKILL); err != nil {
-					t.Fatal(err)
-				}
-				lab.Eventually(t, 20*time.Second, func() error {
-					if now := n.Inner(); now == 0 || now == inner {
-						return fmt.Errorf("the node is not there again")
-					}
-					_, err := n.Status()
-					return err
-				})
-			},
+			"crash":   func() { crashNode(t, n) },
 		} {
+			load := lab.StartLoad(200, []*http.Client{l.Client(true), kept}, []string{n.URL(3000, "/")})
+			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 20) })
 			do()
 			suite.Ready(t, n, 2, 20*time.Second)
 			wants(t, n, sockets, "after "+what)
 			sent := load.Sent()
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+200) })
+			beingPassed := 0
+			if what == "crash" && sockets == 1 {
+				beingPassed = 1
+			}
+			suite.LostAtMost(t, beingPassed, what, load)
 		}
-		suite.Lost(t, "reload, upgrade and crash", load)
 		kept.CloseIdleConnections()
 		lab.Eventually(t, 20*time.Second, func() error { // nothing is counted twice, or for ever
 			s, err := n.Status()
@@ -139,5 +133,20 @@ func TestSocketsOfWorkersOutliveTheNode(t *testing.T) {
 			}
 			return err
 		})
+	})
+}
+
+func crashNode(t *testing.T, n *lab.Node) {
+	t.Helper()
+	inner := n.Inner()
+	if err := syscall.Kill(inner, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	lab.Eventually(t, 20*time.Second, func() error {
+		if now := n.Inner(); now == 0 || now == inner {
+			return fmt.Errorf("the node is not there again")
+		}
+		_, err := n.Status()
+		return err
 	})
 }
