@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -238,6 +239,24 @@ func (w *world) lostQuorumSince(since time.Time) bool {
 	})
 }
 
+// isLostToRenumbering reports whether the client's worker may have been replaced to move NODE_APP_INSTANCE=0. That follows some seconds
+// after a server has come or gone, and so can fall into a later step.
+func (w *world) isLostToRenumbering(l loss) bool {
+	if !l.isBoundToWorker() {
+		return false
+	}
+	replaced := regexp.MustCompile(`(?m)^(\S+) .* worker is being replaced: worker=` + l.app + `/0 .*NODE_APP_INSTANCE=0`)
+	for _, n := range w.nodes {
+		for _, line := range replaced.FindAllStringSubmatch(n.Output(), -1) {
+			at, err := time.Parse(time.RFC3339, line[1])
+			if err == nil && at.Before(l.ended) && l.begun.Sub(at) < stopTimeout {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // isLossAllowed reports whether the named operation may cause the loss.
 func isLossAllowed(name, target string, l loss) bool {
 	o, _ := findOperation(name)
@@ -252,6 +271,7 @@ func (w *world) checkLosses() error {
 			return d.begun.Before(l.ended) && (d.settled.IsZero() || l.begun.Before(d.settled)) &&
 				(isLossAllowed(d.Do, d.On, l) || isLossAllowed(d.Fault, d.At, l))
 		})
+		excused = excused || w.isLostToRenumbering(l)
 		if !excused && (!featureOf(l.app).singleton || !w.lostQuorumSince(l.begun)) {
 			out = append(out, errors.New(l.String()))
 		}
