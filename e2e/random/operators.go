@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"meshnode/e2e/lab"
@@ -19,7 +21,14 @@ func importCertificate(w *world, _ string, via *lab.Node) error {
 
 func saveSnapshot(w *world, _ string, via *lab.Node) error {
 	path := filepath.Join(w.dir, "kept.snapshot")
-	return errors.Join(w.runCLI(via, "snapshot", "save", path), w.runCLI(via, "snapshot", "inspect", path), os.Remove(path))
+	err := w.runCLI(via, "snapshot", "save", path)
+	lacksLostServer := slices.ContainsFunc(w.want.serversIn(down), func(name string) bool {
+		return exitCode(err) == 1 && strings.Contains(err.Error(), "the snapshot lacks the shared paths of "+name)
+	})
+	if err != nil && !lacksLostServer {
+		return err
+	}
+	return errors.Join(w.runCLI(via, "snapshot", "inspect", path), os.Remove(path))
 }
 
 // grantAndRevoke checks that a new operator certificate gives remote access until it is revoked.
