@@ -73,7 +73,8 @@ func (e *Entry) Choose(accepted Encodings) *Variant {
 	return e.variants[Identity]
 }
 
-func newEntry(r Response) *Entry {
+// NewEntry returns an entry that is on no shelf, and has only the encoding of r.
+func NewEntry(r Response) *Entry {
 	e := &Entry{Version: r.Version}
 	if r.Headers == nil {
 		return e
@@ -142,7 +143,7 @@ func compress(encoding Encoding, text []byte) (name string, body []byte) {
 	return "gzip", bytes.Clone(out.Bytes())
 }
 
-// weigh returns the memory that the entry costs. That is twice its size, because the heap grows so far between two collections.
+// weigh returns the memory that the entry costs. That is three times its size: the heap doubles between two collections, and has gaps.
 func (e *Entry) weigh(key string) uint32 {
 	const overhead, perHeader = 300, 48
 	size := overhead + len(key) + len(e.Version)
@@ -155,5 +156,5 @@ func (e *Entry) weigh(key string) uint32 {
 			size += perHeader + len(f.Name) + len(f.Value)
 		}
 	}
-	return uint32(2 * size)
+	return uint32(3 * size)
 }

@@ -111,7 +111,7 @@ func (sh *Shelf) fill(key string, known *Entry, load Loader) {
 		return
 	}
 	sh.noteLoad(len(r.Body))
-	e := newEntry(r)
+	e := NewEntry(r)
 	e.renew(askedAt, r.Lifetime)
 	if !r.Compresses {
 		sh.finishLoad(key, e)
@@ -170,7 +170,9 @@ func (sh *Shelf) put(key string, e *Entry) {
 	entries := sh.entries.Load()
 	if entries == nil {
 		entries = otter.Must(&otter.Options[string, *Entry]{MaximumWeight: sh.store.limit,
-			Weigher: func(key string, e *Entry) uint32 { return e.weigh(key) }})
+			Weigher: func(key string, e *Entry) uint32 { return e.weigh(key) },
+			// Its upkeep is short. Waking a thread for it cost a sixth of a small request.
+			Executor: func(upkeep func()) { upkeep() }})
 		sh.entries.Store(entries)
 	}
 	sh.store.makeRoom(sh, entries, uint64(e.weigh(key)))

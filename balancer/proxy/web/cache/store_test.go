@@ -36,7 +36,7 @@ func countEntries(sh *Shelf, count int) (kept int) {
 
 func TestShelvesShareTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const limit, fitting = 4 << 20, 200
+		const limit, fitting = 6 << 20, 200
 		store := NewStore(limit)
 		large, small, other := store.NewShelf(), store.NewShelf(), store.NewShelf()
 		if kept := fill(large, 10*fitting); kept < fitting*9/10 {
