@@ -46,8 +46,15 @@ func (f *fileSource) Lookup(path []byte) web.Presence {
 // HasPages reports whether a path may resolve to a file with another name, such as index.html.
 func (f *fileSource) HasPages() bool { return f.Folder != nil }
 
-func (f *fileSource) Find(path string) bool {
-	return f.Folder != nil && f.Folder.Find(path) || f.Assets != nil && f.Assets.Find(f.App, f.Bundle, path)
+func (f *fileSource) Find(path string) web.Found {
+	if f.Folder != nil && f.Folder.Find(path) {
+		return web.Found{Exists: true}
+	}
+	if f.Assets == nil || !f.Assets.Find(f.App, f.Bundle, path) {
+		return web.Found{}
+	}
+	neighbours, isAppFile := f.Assets.ListNeighbours(f.App, path)
+	return web.Found{Exists: true, IsAppFile: isAppFile, Neighbours: neighbours}
 }
 
 func (f *fileSource) Connect() (web.WorkerConn, error) {
@@ -57,18 +64,22 @@ func (f *fileSource) Connect() (web.WorkerConn, error) {
 
 func (f *fileSource) Shelf() *cache.Shelf { return f.shelf }
 
-func (f *fileSource) Read(path, version string) (web.File, error) {
+func (f *fileSource) Read(path, version string) (cache.Response, error) {
 	c, err := f.Folder.Read(path, version, cache.MaxBody)
-	file := web.File{Body: c.Body, Version: c.Version, Lifetime: c.Lifetime}
-	for _, name := range slices.Sorted(maps.Keys(c.Header)) {
-		file.Headers = append(file.Headers, http1.Header{Name: []byte(name), Value: []byte(c.Header.Get(name))})
-	}
-	return file, err
+	r := toResponse(c)
+	r.IsUnchanged = c.Version == version
+	return r, err
 }
 
-func (f *fileSource) ListNeighbours(path string) (neighbours []string, isAppFile bool) {
-	if f.Assets == nil || f.Folder != nil && f.Folder.Find(path) {
-		return nil, false
+func (f *fileSource) Peek(path string, buf []byte) (cache.Response, bool) {
+	c, ok := f.Folder.PeekFile(path, buf)
+	return toResponse(c), ok
+}
+
+func toResponse(c files.Copy) cache.Response {
+	r := cache.Response{Body: c.Body, Version: c.Version, Lifetime: c.Lifetime}
+	for _, name := range slices.Sorted(maps.Keys(c.Header)) {
+		r.Headers = append(r.Headers, http1.Header{Name: []byte(name), Value: []byte(c.Header.Get(name))})
 	}
-	return f.Assets.ListNeighbours(f.App, path)
+	return r
 }

@@ -256,11 +256,13 @@ type testAssets struct{ files.Assets }
 func (a testAssets) MayServe(app, _ string, path []byte) bool { return a.Find(app, "", string(path)) }
 func (testAssets) Find(app, _, path string) bool              { return app == "web" && path == "/old.js" }
 
+func (testAssets) ListNeighbours(string, string) ([]string, bool) { return nil, true }
+
 func TestFileSourceWithAssetsOnly(t *testing.T) {
 	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil, nil)
 	for path, want := range map[string]web.Presence{"/old.js": web.MaybeAsset, "/other.js": web.Absent} {
 		check(t, "look for "+path, f.Lookup([]byte(path)), want)
-		check(t, "find "+path, f.Find(path), want == web.MaybeAsset)
+		check(t, "find "+path, f.Find(path).Exists, want == web.MaybeAsset)
 	}
 	check(t, "has pages", f.HasPages(), false)
 }

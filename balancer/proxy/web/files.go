@@ -16,7 +16,7 @@ type Files interface { //nolint:interfacebloat // a site has one source of files
 	// Lookup reports whether a file exists for a raw request path, without blocking on the disk.
 	Lookup(path []byte) Presence
 	// Find checks the disk when Lookup is unsure. It blocks for a limited time.
-	Find(path string) bool
+	Find(path string) Found
 	// HasPages reports whether a path may resolve to a file with another name, such as index.html.
 	HasPages() bool
 	// Connect connects to the file server. It does not block.
@@ -24,18 +24,18 @@ type Files interface { //nolint:interfacebloat // a site has one source of files
 	// Shelf returns where the files of the site's folder are kept in memory, or nil.
 	Shelf() *cache.Shelf
 	// Read returns a file of that folder, unless it still has the given version. It may block.
-	Read(path, version string) (File, error)
-	// ListNeighbours reports whether Find has found a file of another release that the app's workers have served. It then returns the
-	// nearest file of each release that serves now, as far as they have any. It does not block.
-	ListNeighbours(path string) (neighbours []string, isAppFile bool)
+	Read(path, version string) (cache.Response, error)
+	// Peek returns a file of that folder in buf, if it fits and the kernel has it in memory. It does not block.
+	Peek(path string, buf []byte) (cache.Response, bool)
 }
 
-// File is the response for a static file. Headers is nil for one that is not to be kept in memory.
-type File struct {
-	Headers  []http1.Header
-	Body     []byte
-	Version  string
-	Lifetime time.Duration
+// Found is what Find knows about a path.
+type Found struct {
+	Exists bool
+	// IsAppFile is set for a file of another release that the app's workers have served. It needs the app's consent.
+	IsAppFile bool
+	// Neighbours are then the nearest file of each release that serves now, as far as they have any.
+	Neighbours []string
 }
 
 // Presence indicates whether a static file exists.
@@ -57,16 +57,11 @@ const maxLoadWait = time.Second
 
 func loadFile(files Files, path string) <-chan struct{} {
 	return files.Shelf().Load(path, func(version string) (cache.Response, error) {
-		f, err := files.Read(path, version)
-		switch {
-		case err != nil:
-			return cache.Response{}, err
-		case f.Version == version:
-			return cache.Response{IsUnchanged: true, Lifetime: f.Lifetime}, nil
-		case f.Headers == nil:
-			return cache.Response{Version: f.Version, Lifetime: f.Lifetime}, nil
+		r, err := files.Read(path, version)
+		if err != nil || r.Headers == nil {
+			return r, err
 		}
-		return toStored(f.Headers, f.Body, f.Version, f.Lifetime), nil
+		return toStored(r), nil
 	})
 }
 
@@ -92,14 +87,13 @@ func (x *exchange) sendFile(path []byte) {
 	}
 	name, since := string(path), time.Now()
 	loaded := loadFile(files, name)
-	if loaded == nil { // more files are asked for than fit, and compressing each again would only add to that
-		x.info.sources.sparesCPU = true
-		x.sendFileFromDisk()
+	if loaded == nil {
+		x.sendUnstoredFile(name)
 		return
 	}
 	resume := func() {
 		if x.gen == gen {
-			x.sendLoadedFile(name, since)
+			x.sendEntry(files.Shelf().GetLoaded(name, since))
 			c.wake()
 		}
 	}
@@ -115,9 +109,23 @@ func awaitLoad(loaded <-chan struct{}) {
 	}
 }
 
-func (x *exchange) sendLoadedFile(path string, since time.Time) {
+// sendUnstoredFile is for a site whose files do not fit into memory. Compressing each again would only add to its load.
+func (x *exchange) sendUnstoredFile(path string) {
+	x.info.sources.sparesCPU = true
+	r, ok := x.site.Files.Peek(path, x.client.shard.scratch.file[:])
+	if ok {
+		r = toStored(r)
+	}
+	if !ok || r.Compresses && x.site.Compress {
+		x.sendFileFromDisk()
+		return
+	}
+	x.sendEntry(cache.NewEntry(r))
+}
+
+// sendEntry leaves the request to the file server if e is nil, or cannot answer it.
+func (x *exchange) sendEntry(e *cache.Entry) {
 	r := &x.client.shard.req
-	e := x.site.Files.Shelf().GetLoaded(path, since)
 	if e == nil || r.ParseWithLimit(x.rawReq[:x.bodyStart], http1.MaxInternal) != nil {
 		x.sendFileFromDisk()
 		return
@@ -127,6 +135,9 @@ func (x *exchange) sendLoadedFile(path string, since time.Time) {
 		x.sendFileFromDisk()
 	}
 }
+
+// isFromNode reports whether the response, which has begun, comes from memory or from the file server.
+func (x *exchange) isFromNode() bool { return x.up == nil || x.up.target.Kind == kindFiles }
 
 func (x *exchange) sendFileFromDisk() {
 	if !x.connectToFiles() {
@@ -165,19 +176,19 @@ func (x *exchange) findOnDisk(path string) {
 	request := keptRequest{site: x.site, client: x.info.client, raw: bytes.Clone(x.rawReq), path: path}
 	if !c.shard.engine.tryGo(func() {
 		found := files.Find(path)
-		neighbours, isAppFile := files.ListNeighbours(path)
-		var headers []http1.Header
-		if found && isAppFile {
-			headers, found = c.shard.engine.askAboutKept(request, neighbours)
+		var given *consent
+		if found.IsAppFile {
+			given = c.shard.engine.askAboutKept(request, found.Neighbours)
+			found.Exists = given != nil
 		}
 		c.shard.loop.Run(func() {
 			switch {
 			case x.gen != gen:
 				return
-			case !found:
+			case !found.Exists:
 				x.dispatch()
-			case isAppFile:
-				x.info.sources.appHeaders = headers
+			case found.IsAppFile:
+				x.info.sources.consent = given
 				x.sendFileFromDisk()
 			default:
 				x.sendFile([]byte(path))

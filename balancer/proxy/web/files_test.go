@@ -29,10 +29,10 @@ func (f *slowFiles) Name() string { return "slow" }
 
 func (f *slowFiles) Lookup([]byte) Presence { return Unsure }
 
-func (f *slowFiles) Find(path string) bool {
+func (f *slowFiles) Find(path string) Found {
 	f.lookups <- path
 	<-f.release
-	return path != "/api"
+	return Found{Exists: path != "/api"}
 }
 
 func (f *slowFiles) Connect() (WorkerConn, error) {
@@ -123,6 +123,8 @@ func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
 
 func (f *slowFiles) Shelf() *cache.Shelf { return nil }
 
-func (f *slowFiles) Read(string, string) (File, error) { return File{}, errors.ErrUnsupported }
+func (f *slowFiles) Read(string, string) (cache.Response, error) {
+	return cache.Response{}, errors.ErrUnsupported
+}
 
-func (f *slowFiles) ListNeighbours(string) ([]string, bool) { return nil, false }
+func (f *slowFiles) Peek(string, []byte) (cache.Response, bool) { return cache.Response{}, false }

@@ -188,7 +188,7 @@ func authHeader(login string) string {
 // someFiles has every path that ends in "there". Each lookup goes to the simulated disk.
 type someFiles struct{ *slowFiles }
 
-func (someFiles) Find(path string) bool { return strings.HasSuffix(path, "there") }
+func (someFiles) Find(path string) Found { return Found{Exists: strings.HasSuffix(path, "there")} }
 
 func newSomeFiles(t *testing.T) someFiles {
 	t.Helper()

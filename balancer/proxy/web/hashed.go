@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"encoding/binary"
 	"net/netip"
 	"slices"
 	"time"
@@ -10,7 +11,8 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// This file keeps the hashed files that a site's workers serve. It repeats only what they have sent to two strangers alike.
+// This file keeps the hashed files of all releases of a site. It repeats only what two strangers have both got: from a worker, or with
+// the app's consent from another release (kept.go).
 const (
 	// hashedLifetime is how long a login that an app puts before its files without a deploy may go unnoticed.
 	hashedLifetime = time.Minute
@@ -34,7 +36,7 @@ func listStrangers() [2]stranger {
 	}
 }
 
-// findHashed looks for a file that a worker has sent. Without one, it notes the key under which the response could be kept.
+// findHashed looks for such a file. Without one, it notes the key under which the response could be kept.
 func (c *client) findHashed(r *http1.Request, rt *routeResult) {
 	holder := rt.site.derived.hashed
 	if holder == nil || !hasExtension(r.Path) {
@@ -50,10 +52,18 @@ func (c *client) findHashed(r *http1.Request, rt *routeResult) {
 			key = append(append(append(append(key, '\n'), f.Name...), ':'), f.Value...)
 		}
 	}
+	if rt.sources.mayBeKept {
+		key = markAsKept(key, rt.site.derived.tableID)
+	}
 	c.shard.scratch.storeKey, rt.hashedKey = key, key
 	if shelf := holder.Load(); !shelf.IsEmpty() {
 		rt.stored, rt.isDue = shelf.Get(key)
 	}
+}
+
+// markAsKept ties a file of another release to one table. Lifting a guard must end such files at once, and makes a new table.
+func markAsKept(key []byte, tableID uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(key, '\r'), tableID)
 }
 
 func hasExtension(path []byte) bool {
@@ -61,9 +71,13 @@ func hasExtension(path []byte) bool {
 	return bytes.IndexByte(path[max(len(path)-longest, 0):], '.') >= 0
 }
 
-// mayKeepResponse reports whether a worker has declared its response to be the same for ever, and its name agrees.
+// mayKeepResponse reports whether a response is declared to be the same for ever, and its name agrees.
 func (x *exchange) mayKeepResponse(up *upstream, resp *http1.Response) bool {
-	if x.info.hashedKey == nil || up.target.Kind == kindFiles || resp.Status != 200 || !isImmutable(resp.Headers) {
+	if x.info.hashedKey == nil || resp.Status != 200 || !isImmutable(resp.Headers) {
+		return false
+	}
+	isKept := x.info.sources.mayBeKept && x.info.sources.consent != nil
+	if up.target.Kind == kindFiles && !isKept {
 		return false
 	}
 	target, _, _ := bytes.Cut(x.info.hashedKey[1:], []byte{' '})
@@ -89,7 +103,7 @@ func isImmutable(headers []http1.Header) (immutable bool) {
 
 // loadHashed has the strangers ask for the exchange's file, unless the shelf knows the result.
 func (x *exchange) loadHashed(isDue bool) {
-	shelf, site, e := x.site.derived.hashed.Load(), x.site, x.client.shard.engine
+	shelf, e := x.site.derived.hashed.Load(), x.client.shard.engine
 	if shelf == nil || x.rawReq == nil {
 		return
 	}
@@ -100,6 +114,10 @@ func (x *exchange) loadHashed(isDue bool) {
 	var edits *HeaderEdits
 	if x.info.rules != nil {
 		edits = x.info.rules.RequestHeaders
+	}
+	site := x.site.withoutRules()
+	if x.info.sources.mayBeKept {
+		site.Files = x.site.Files
 	}
 	request := rewriteRequest(x.rawReq, "", nil, func(name []byte) bool { return isAboutSite(name) && !edits.isAdded(name) })
 	shelf.Load(string(x.info.hashedKey), func(version string) (cache.Response, error) {
@@ -123,7 +141,7 @@ func (e *Engine) askStrangers(site *Site, request []byte, edits *HeaderEdits, ve
 		if edits != nil {
 			b = edits.appendLines(edits.removeLines(b, from))
 		}
-		return e.askWorker(site.withoutRules(), who.addr, b)
+		return e.askWorker(site, who.addr, b)
 	}
 	strangers, pass := listStrangers(), cache.Response{Lifetime: passLifetime}
 	head, _, err := ask(strangers[1], "HEAD")
@@ -144,7 +162,7 @@ func (e *Engine) askStrangers(site *Site, request []byte, edits *HeaderEdits, ve
 	if body == nil || !isPublic(resp) || !isAlike(head, resp) {
 		return pass, nil
 	}
-	return toStored(resp.Headers, body, headVersion, hashedLifetime), nil
+	return toStored(cache.Response{Headers: resp.Headers, Body: body, Version: headVersion, Lifetime: hashedLifetime}), nil
 }
 
 // isPublic reports whether a response is a whole file that is the same for everybody, by its own word.

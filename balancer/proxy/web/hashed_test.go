@@ -20,6 +20,7 @@ import (
 
 const (
 	hashedPath = "/assets/main-0a1b2c3d.js"
+	hashedKey  = "h" + hashedPath + " shop.test"
 	forever    = "public, max-age=31536000, immutable"
 )
 
@@ -59,8 +60,13 @@ func newHashedSite(t *testing.T, at topology, script string, before func(http.Re
 
 func (s *hashedSite) awaitEntry(isReady func(*cache.Entry) bool) {
 	s.t.Helper()
+	s.awaitKey([]byte(hashedKey), isReady)
+}
+
+func (s *hashedSite) awaitKey(key []byte, isReady func(*cache.Entry) bool) {
+	s.t.Helper()
 	for deadline, tick := time.Now().Add(time.Minute), time.Tick(time.Millisecond); time.Now().Before(deadline); <-tick {
-		e, _ := s.shelf.Get([]byte("h" + hashedPath + " shop.test"))
+		e, _ := s.shelf.Get(key)
 		if e != nil && isReady(e) {
 			return
 		}

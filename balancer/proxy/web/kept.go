@@ -19,6 +19,12 @@ type keptRequest struct {
 	path   string
 }
 
+// consent is the app's word that a visitor may have such a file.
+type consent struct {
+	headers     []http1.Header // that the app would send with it
+	isNeighbour bool           // they are those of another file
+}
+
 // Limits of the requests for consent.
 const (
 	maxAsks = 1024 // visitors for whom they are under way
@@ -27,12 +33,12 @@ const (
 )
 
 // askAboutKept asks the app, in the visitor's name, for the wanted file. If the app only lacks it, the file's neighbours stand in for it:
-// an app that sends one would have sent that file too, and with the same headers. It blocks.
-func (e *Engine) askAboutKept(r keptRequest, neighbours []string) (headers []http1.Header, isAllowed bool) {
+// an app that sends one would have sent that file too, and with the same headers. It blocks, and returns nil for a refusal.
+func (e *Engine) askAboutKept(r keptRequest, neighbours []string) *consent {
 	defer e.asks.Add(-1)
 	if e.asks.Add(1) > maxAsks {
 		e.stats.unasked.Add(1)
-		return nil, false
+		return nil
 	}
 	site, path, tries := r.site.withoutRules(), r.path, min(len(neighbours), 1)
 	site.Cookie, site.derived.cookieName = r.site.Cookie, r.site.derived.cookieName // only the visitor's worker may know their login
@@ -42,14 +48,17 @@ func (e *Engine) askAboutKept(r keptRequest, neighbours []string) (headers []htt
 	for ; ; tries-- {
 		resp, _, err := e.askWorker(site, r.client, rewriteRequest(r.raw, "GET", []byte(path), isUnconditional))
 		if err != nil || resp.Status != 200 && resp.Status != 404 {
-			return nil, false
+			return nil
 		}
 		isPage := bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte("text/html")) // for a login, or for any path
 		if resp.Status == 200 && !isPage {
-			return slices.DeleteFunc(resp.Headers, isOfOneFile), true
+			return &consent{headers: slices.DeleteFunc(resp.Headers, isOfOneFile), isNeighbour: path != r.path}
+		}
+		if len(neighbours) == 0 { // the app serves no files any more
+			return &consent{isNeighbour: true}
 		}
 		if tries == 0 {
-			return nil, len(neighbours) == 0
+			return nil
 		}
 		path = neighbours[rand.IntN(len(neighbours))] // a fixed order could keep step with the balancer's
 	}
@@ -65,18 +74,18 @@ func isOfOneFile(f http1.Header) bool {
 		http1.Is(f.Name, "content-disposition") || http1.Is(f.Name, "sourcemap") || http1.Is(f.Name, "set-cookie")
 }
 
-// addAppHeaders gives the response of the file server what askAboutKept has returned.
-func addAppHeaders(resp *http1.Response, headers []http1.Header) {
+// addHeaders gives the app's headers to the response of the file server.
+func (c *consent) addHeaders(resp *http1.Response) {
 	if resp.Status >= 400 {
 		return
 	}
-	// The neighbour's name may have a hash, and this file's none.
 	isCaching := func(f http1.Header) bool { return http1.Is(f.Name, "cache-control") }
-	keepsCaching := isImmutable(headers) && !isImmutable(resp.Headers) || !slices.ContainsFunc(headers, isCaching)
-	if keepsCaching {
-		headers = slices.DeleteFunc(headers, isCaching)
+	// The neighbour's name may have a hash, and this file's none.
+	outlastsFile := c.isNeighbour && isImmutable(c.headers) && !isImmutable(resp.Headers)
+	if outlastsFile || !slices.ContainsFunc(c.headers, isCaching) {
+		c.headers = slices.DeleteFunc(c.headers, isCaching)
 	} else {
 		resp.Headers = slices.DeleteFunc(resp.Headers, isCaching)
 	}
-	resp.Headers = append(resp.Headers, headers...)
+	resp.Headers = append(resp.Headers, c.headers...)
 }

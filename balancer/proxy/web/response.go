@@ -141,8 +141,8 @@ func (x *exchange) rewriteResponse(up *upstream, resp *http1.Response, b []byte)
 		resp.Headers = append(resp.Headers, x.client.shard.dateHeader())
 	}
 	isFile := up.target.Kind == kindFiles
-	if isFile && x.info.sources.appHeaders != nil {
-		addAppHeaders(resp, x.info.sources.appHeaders)
+	if isFile && x.info.sources.consent != nil {
+		x.info.sources.consent.addHeaders(resp)
 	}
 	if x.mayKeepResponse(up, resp) {
 		isFile = true

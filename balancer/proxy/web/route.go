@@ -28,23 +28,27 @@ type routeResult struct {
 type storeLookup struct {
 	usesStore bool
 	stored    *cache.Entry
-	isDue     bool   // the stored file of a worker is to be loaded again
-	hashedKey []byte // nil unless a worker's response could be kept; valid until the next request is read
+	isDue     bool   // the stored hashed file is to be loaded again
+	hashedKey []byte // nil unless the response could be kept as a hashed file; valid until the next request is read
 }
 
 // sources controls whether static files, workers or both may serve a request.
 type sources struct {
-	fileOnly   *http1.StatusError // if set, sent instead of using a worker when no file matches
-	noFiles    bool               // skip static files: the matching one has stricter access rules
-	tryFiles   bool               // files are eligible, and are checked again if the request queues
-	sparesCPU  bool               // a file is sent uncompressed
-	appHeaders []http1.Header     // for a file of another release
+	fileOnly  *http1.StatusError // if set, sent instead of using a worker when no file matches
+	noFiles   bool               // skip static files: the matching one has stricter access rules
+	tryFiles  bool               // files are eligible, and are checked again if the request queues
+	sparesCPU bool               // a file is sent uncompressed
+	mayBeKept bool               // the path may name a file of another release
+	consent   *consent           // for such a file
 }
 
 func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.StatusError) {
 	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
-	if c.conn.ownSite != nil {
-		rt.site, rt.sources.noFiles = c.conn.ownSite, true // also at a peer
+	if site := c.conn.ownSite; site != nil {
+		rt.site, rt.sources.noFiles = site, site.Files == nil // also at a peer
+		if site.Files != nil {
+			rt.file = site.Files.Lookup(r.Path)
+		}
 		return rt, nil
 	}
 	if refusal = c.findSite(r, &rt); refusal != nil || rt.reply != nil {
@@ -73,7 +77,7 @@ func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.
 	return rt, nil
 }
 
-// findFile looks in the order of precedence: the site's folder, files of other releases, and hashed files of its workers.
+// findFile looks in the order of precedence: the site's folder, then the hashed files of all its releases.
 func (c *client) findFile(r *http1.Request, rt *routeResult) {
 	files, canary := rt.site.Files, rt.site.derived.canary
 	rt.usesStore = c.conn.Peer == "" && (canary == nil || canary.Load() == nil) // a canary's visitors have their own files
@@ -86,7 +90,9 @@ func (c *client) findFile(r *http1.Request, rt *routeResult) {
 			rt.file = files.Lookup(r.Path)
 		}
 	}
-	if rt.file == Absent && rt.usesStore && rt.sources.fileOnly == nil {
+	rt.sources.mayBeKept = rt.file == MaybeAsset
+	isOfApp := rt.file == Absent || rt.sources.mayBeKept
+	if isOfApp && rt.usesStore && rt.sources.fileOnly == nil && !rt.sources.noFiles {
 		c.findHashed(r, rt)
 	}
 }

@@ -154,5 +154,8 @@ func (c *client) responseBuffer() []byte {
 	if stream, ok := c.sock.(*http2.Stream); ok && c.exch.state == stateStreaming && c.exch.resp.compressor == nil {
 		return c.shard.largeBuffer(stream.SendWindow())
 	}
+	if x := c.exch; !c.isStream() && x.state == stateStreaming && x.resp.compressor == nil && x.isFromNode() {
+		return c.shard.largeBuffer(relay.LargeSize)
+	}
 	return c.shard.readBuf
 }

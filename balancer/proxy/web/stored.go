@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
-	"time"
 
-	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web/cache"
 	"meshnode/balancer/proxy/web/http1"
 )
@@ -142,11 +140,7 @@ func (x *exchange) sendStored() (more bool) {
 		x.resp.flow, x.rec.clientStalled = stalled, true
 		return false
 	}
-	size := len(c.responseBuffer())
-	if !c.isStream() {
-		size = len(c.shard.largeBuffer(relay.LargeSize))
-	}
-	part := x.stored[:min(size, len(x.stored))]
+	part := x.stored[:min(len(c.responseBuffer()), len(x.stored))]
 	x.resp.flow, x.stored = flowing, x.stored[len(part):]
 	x.writeStored(part, len(part))
 	return true
@@ -164,14 +158,15 @@ func (x *exchange) writeStored(b []byte, bodySize int) {
 	}
 }
 
-// toStored returns what to keep of a source's response. Its headers must not share their memory with anything.
-func toStored(headers []http1.Header, body []byte, version string, lifetime time.Duration) cache.Response {
-	resp := &http1.Response{Message: http1.Message{Headers: slices.DeleteFunc(headers, isOfOneResponse)}}
-	compresses := len(body) >= minStoredCompressSize && isCompressible(resp)
-	if compresses {
+// toStored prepares a source's response for keeping. Its headers must not share their memory with anything.
+func toStored(r cache.Response) cache.Response {
+	resp := &http1.Response{Message: http1.Message{Headers: slices.DeleteFunc(r.Headers, isOfOneResponse)}}
+	r.Compresses = len(r.Body) >= minStoredCompressSize && isCompressible(resp)
+	if r.Compresses {
 		ensureVaryByEncoding(resp)
 	}
-	return cache.Response{Headers: resp.Headers, Body: body, Compresses: compresses, Version: version, Lifetime: lifetime}
+	r.Headers = resp.Headers
+	return r
 }
 
 // minStoredCompressSize is lower than minCompressSize, because it is done once.

@@ -56,12 +56,18 @@ func (c *contentCache) inspectFile(f file) (contentInfo, error) {
 	if ok {
 		return info, nil
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxHashedBytes))
+	data := make([]byte, f.Size)
+	n, err := io.ReadFull(f, data)
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) { // it is being rewritten
+		err = nil
+	}
 	if _, seekErr := f.Seek(0, io.SeekStart); err != nil || seekErr != nil {
 		return contentInfo{}, errors.Join(err, seekErr)
 	}
-	sum := sha256.Sum256(data)
-	info = contentInfo{etag: hex.EncodeToString(sum[:12]), isUTF8: utf8.Valid(data), private: secretfile.IsPrivate(f.name, data)}
+	info = inspectContent(f.name, data[:n])
+	if int64(n) != key.size { // the key describes other bytes
+		return info, nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.entries == nil || len(c.entries) >= maxCacheEntries {
@@ -69,6 +75,11 @@ func (c *contentCache) inspectFile(f file) (contentInfo, error) {
 	}
 	c.entries[key] = info
 	return info, nil
+}
+
+func inspectContent(name string, data []byte) contentInfo {
+	sum := sha256.Sum256(data)
+	return contentInfo{etag: hex.EncodeToString(sum[:12]), isUTF8: utf8.Valid(data), private: secretfile.IsPrivate(name, data)}
 }
 
 // contentType uses a built-in table, so that all servers agree. Text that is not UTF-8 must declare its own charset.
@@ -86,9 +97,9 @@ func contentType(name string, info contentInfo) string {
 // ContentType returns the Content-Type for a file name, assuming that text is UTF-8.
 func ContentType(name string) string { return contentType(name, contentInfo{isUTF8: true}) }
 
-func (f file) setHeaders(h http.Header, info contentInfo) {
+func (info contentInfo) setHeaders(h http.Header, name string) {
 	h.Set("Etag", `"`+info.etag+`"`)
-	if mediaType := contentType(f.name, info); mediaType != "" {
+	if mediaType := contentType(name, info); mediaType != "" {
 		h.Set("Content-Type", mediaType)
 	}
 	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // cached HTML would link to old scripts

@@ -9,6 +9,6 @@
 //
 // Errors: read errors become HTTP statuses.
 //
-// Read server.go, folder.go (path resolution), content.go (ETags, media types), response.go, read.go (for memory), assets.go (files of
-// other releases), imported.go (imported secrets), site.go (standalone server), listing.go and pages.go (error pages).
+// Read server.go, sendfile.go, folder.go (path resolution), content.go (ETags, media types), response.go, read.go (for memory), assets.go
+// (files of other releases), imported.go (imported secrets), site.go (standalone server), listing.go and pages.go (error pages).
 package files

@@ -25,6 +25,12 @@ type importList struct {
 	readAt time.Time
 }
 
+// mayInclude does not block, so it is true for every name while the list is outdated.
+func (c *importCache) mayInclude(name string) bool {
+	list := c.last.Load()
+	return list == nil || time.Since(list.readAt) >= importsTTL || list.names[name]
+}
+
 func (d *Folder) isImportedSecret(name string) bool {
 	list := d.imports.last.Load()
 	switch {

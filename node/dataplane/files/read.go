@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"meshnode/node/secrets/secretfile"
 )
 
 // maxLifetime is how long after a look at the disk a file may be served from memory.
@@ -45,15 +47,39 @@ func (d *Folder) Read(urlPath, known string, limit int64) (Copy, error) {
 	if err != nil || after.Version != c.Version {
 		return Copy{}, fmt.Errorf("%s has changed while it was read", f.name)
 	}
-	c.Header = http.Header{"Accept-Ranges": {"bytes"}}
-	f.setHeaders(c.Header, f.content)
-	if c.Header.Get("Content-Type") == "" { // as http.ServeContent does
-		c.Header.Set("Content-Type", http.DetectContentType(c.Body))
-	}
-	if f.Modified.Unix() != 0 {
-		c.Header.Set("Last-Modified", f.Modified.UTC().Format(http.TimeFormat))
-	}
+	c.Header = f.content.listHeaders(f.name, c.Body, f.Modified)
 	return c, nil
+}
+
+// PeekFile is Read for event loops. It gives only a file that has the requested name, fits into buf and needs no wait for the disk.
+func (d *Folder) PeekFile(urlPath string, buf []byte) (c Copy, ok bool) {
+	decoded, err := url.PathUnescape(urlPath)
+	name, mayServe := cleanPath(decoded)
+	if err != nil || !mayServe || d.imports.mayInclude(name) {
+		return Copy{}, false
+	}
+	body, modified, ok := d.tree.PeekFile(name, buf)
+	if !ok || modified.After(time.Now()) || secretfile.NeedsParser(name, body) {
+		return Copy{}, false
+	}
+	info := inspectContent(name, body)
+	if info.private {
+		return Copy{}, false
+	}
+	return Copy{Header: info.listHeaders(name, body, modified), Body: body}, true
+}
+
+// listHeaders returns those that http.ServeContent would send with the whole file.
+func (info contentInfo) listHeaders(name string, body []byte, modified time.Time) http.Header {
+	h := http.Header{"Accept-Ranges": {"bytes"}}
+	info.setHeaders(h, name)
+	if h.Get("Content-Type") == "" {
+		h.Set("Content-Type", http.DetectContentType(body))
+	}
+	if modified.Unix() != 0 {
+		h.Set("Last-Modified", modified.UTC().Format(http.TimeFormat))
+	}
+	return h
 }
 
 // describeVersion gives a file that has just changed a shorter lifetime, because it is likely to change again.

@@ -17,7 +17,7 @@ func (f file) serveContent(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMovedPermanently)
 		return
 	}
-	f.setHeaders(w.Header(), f.content)
+	f.content.setHeaders(w.Header(), f.name)
 	now, modified := time.Now(), f.Modified
 	if modified.After(now) { // clients would miss changes until that future time (RFC 9110, 8.8.2.1)
 		modified = now

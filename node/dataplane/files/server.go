@@ -34,11 +34,6 @@ type Source struct {
 	Assets Assets  // files of other releases; may be nil
 }
 
-type sourceConn struct {
-	net.Conn
-	source Source
-}
-
 type sourceKey struct{}
 
 // New starts a server.
@@ -63,7 +58,7 @@ func (s *Server) Connect(source Source) (fd int, err error) {
 	f.Close()
 	if err == nil {
 		select {
-		case s.conns <- sourceConn{c, source}:
+		case s.conns <- sourceConn{c.(*net.UnixConn), source}:
 			return fds[0], nil
 		case <-s.done:
 			c.Close()

@@ -11,8 +11,8 @@
 // is used as a fast path. Errors include the path, as in package os.
 //
 // Concurrency: all functions are safe for concurrent use. Opening never blocks on a pipe, and readers get regular files only. A disk can
-// still hang, so event loops may call only Peek.
+// still hang, so event loops may call only Peek and Tree.PeekFile.
 //
 // Read user.go (identities), folder.go (operations in a directory), walk.go (path resolution), paths.go (operations by absolute path),
-// tree.go (a site's static files), then peek.go.
+// tree.go (a site's static files), then peek.go and peekfile.go.
 package rights

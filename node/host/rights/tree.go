@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -35,6 +34,7 @@ type cachedDir struct {
 	dev, ino uint64
 	realPath string // with symlinks resolved
 	user     *User
+	isLocal  bool
 	expires  time.Time
 }
 
@@ -47,13 +47,7 @@ func NewTree(root string, user *User) *Tree {
 func (t *Tree) Open(name string) (*File, error) {
 	t.diskSem <- struct{}{}
 	defer func() { <-t.diskSem }()
-	dir, base := filepath.Split(filepath.Join(t.root, name))
-	if len(dir) > 1 {
-		dir = strings.TrimSuffix(dir, "/")
-	}
-	if filepath.Join(t.root, name) == t.root { // do not open the root's parent
-		dir, base = t.root, "."
-	}
+	dir, base := t.splitPath(name)
 	f, err := t.openCached(dir, base)
 	if f == nil && err == nil {
 		f, err = t.openUncached(dir, base)
@@ -62,6 +56,14 @@ func (t *Tree) Open(name string) (*File, error) {
 		return nil, &fs.PathError{Op: "open", Path: filepath.Join(dir, base), Err: err}
 	}
 	return f, nil
+}
+
+func (t *Tree) splitPath(name string) (dir, base string) {
+	path := filepath.Join(t.root, name)
+	if path == t.root { // do not open the root's parent
+		return t.root, "."
+	}
+	return filepath.Dir(path), filepath.Base(path)
 }
 
 // Names lists a folder; name is relative, as for Open.
@@ -78,11 +80,9 @@ func (t *Tree) Names(name string) ([]string, error) {
 
 // openCached opens a file in a cached folder. It returns nil, nil if the caller must fall back to openUncached.
 func (t *Tree) openCached(dir, base string) (*File, error) {
-	t.mu.Lock()
-	e := t.cache[dir]
-	t.mu.Unlock()
+	e, isKnown := t.findDir(dir)
 	var st unix.Stat_t
-	if e.realPath == "" || time.Now().After(e.expires) || unix.Stat(dir, &st) != nil || st.Dev != e.dev || st.Ino != e.ino {
+	if !isKnown || unix.Stat(dir, &st) != nil || st.Dev != e.dev || st.Ino != e.ino {
 		return nil, nil //nolint:nilerr // openUncached reports the error
 	}
 	fd, err := unix.Openat2(unix.AT_FDCWD, filepath.Join(e.realPath, base),
@@ -94,12 +94,23 @@ func (t *Tree) openCached(dir, base string) (*File, error) {
 		return nil, nil //nolint:nilerr // openUncached reports the error
 	}
 	f, s, err := newFile(t, fd)
-	// The open ran as the node, so check the user's access by mode. Hard links that are not world-readable need the full check.
-	if err != nil || e.user.canAccess(permOtherRead, s) && (e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0) {
+	if err != nil || e.mayRead(s) {
 		return f, err
 	}
 	f.Close()
 	return nil, nil
+}
+
+func (t *Tree) findDir(dir string) (e cachedDir, isKnown bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, isKnown = t.cache[dir]
+	return e, isKnown && time.Now().Before(e.expires)
+}
+
+// mayRead checks the user's access by mode, for a file that the node has opened. Hard links that are not world-readable need the full check.
+func (e cachedDir) mayRead(s *unix.Stat_t) bool {
+	return e.user.canAccess(permOtherRead, s) && (e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0)
 }
 
 func (t *Tree) openUncached(dir, base string) (*File, error) {
@@ -131,12 +142,13 @@ func (t *Tree) cacheDir(dir string, d *Folder) {
 	if err != nil || unix.Fstat(d.fd, &s) != nil {
 		return
 	}
+	e := cachedDir{dev: s.Dev, ino: s.Ino, realPath: realPath, user: d.user, isLocal: isOnLocalDisk(d.fd), expires: time.Now().Add(cacheTTL)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.cache) >= maxCachedDirs {
 		clear(t.cache)
 	}
-	t.cache[dir] = cachedDir{dev: s.Dev, ino: s.Ino, realPath: realPath, user: d.user, expires: time.Now().Add(cacheTTL)}
+	t.cache[dir] = e
 }
 
 func unwrapPathError(err error) error {
@@ -221,3 +233,11 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 
 // Close closes the file.
 func (f *File) Close() error { return unix.Close(f.fd) }
+
+// SendTo passes up to limit bytes to a socket that does not block, without copying them. It returns 0 at the end of the file.
+func (f *File) SendTo(socket int, limit int64) (int, error) {
+	const maxAtOnce = 4 << 20
+	f.tree.diskSem <- struct{}{}
+	defer func() { <-f.tree.diskSem }()
+	return unix.Sendfile(socket, f.fd, &f.offset, int(min(limit, maxAtOnce)))
+}

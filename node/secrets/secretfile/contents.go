@@ -82,11 +82,10 @@ func readPasswordFile(name string, text []byte) (isPasswordFile, plain bool) {
 
 // inspectFile searches a file for apps and secrets. The extension only picks the first parser to try: a link or copy may have any name.
 func inspectFile(name string, text []byte, read ReadFunc) findings {
-	ext := fileExt(name)
-	loadable := IsConfigScript(name)
-	if int64(len(text)) > SizeLimit(name) || !loadable && (isScriptExt(ext) && isMinified(text) || !hasAppKey(text)) {
+	if !mayBeAppFile(name, text) {
 		return findings{}
 	}
+	ext := fileExt(name)
 	if !isScriptExt(ext) {
 		tree, err := decodeData(ext, text)
 		if found := inspectData(withSource(tree, name)); found.isApp || len(found.secrets) > 0 || errors.Is(err, appfile.ErrTooLarge) {
@@ -99,7 +98,22 @@ func inspectFile(name string, text []byte, read ReadFunc) findings {
 	if isDataExt(ext) || !bytes.Contains(text, []byte("export")) || isDocument(ext) {
 		return findings{}
 	}
-	return inspectScript(readScript(name, text, &importer{read: read}), loadable)
+	return inspectScript(readScript(name, text, &importer{read: read}), IsConfigScript(name))
+}
+
+// NeedsParser reports whether IsPrivate would parse the file. Otherwise it only scans it, in little time.
+func NeedsParser(name string, text []byte) bool { return mayBeAppFile(name, plaintext.ToUTF8(text)) }
+
+func mayBeAppFile(name string, text []byte) bool {
+	switch {
+	case int64(len(text)) > SizeLimit(name):
+		return false
+	case IsConfigScript(name):
+		return true
+	case isScriptExt(fileExt(name)) && isMinified(text):
+		return false
+	}
+	return hasAppKey(text)
 }
 
 // isMinified reports whether a script looks like bundler output, judging by its average line length.
