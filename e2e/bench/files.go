@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -57,6 +58,11 @@ func listFileLoads(dir, mode string) []fileLoad {
 	}
 }
 
+// listFileProtocols returns arguments of h2load. A browser asks for the files of a page at once.
+func listFileProtocols() []string {
+	return []string{"--npn-list=http/1.1", "--npn-list=h2", "--npn-list=h2 -m10"}
+}
+
 func filesTime() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 // runFiles measures the CPU time that a front needs for each kind of request, over HTTPS.
@@ -86,7 +92,7 @@ func runFiles(ctx context.Context, j job, f front.Front, r *result) error {
 	}
 	settled()
 	for _, l := range listFileLoads(j.Dir, j.Mode) {
-		for _, protocol := range []string{"http/1.1", "h2"} {
+		for _, protocol := range listFileProtocols() {
 			r.Figures[l.title+protocol], err = l.measure(ctx, url, protocol, f.Processes().Own)
 			if err != nil {
 				return err
@@ -99,8 +105,8 @@ func runFiles(ctx context.Context, j job, f front.Front, r *result) error {
 // measure returns the microseconds for one request, in the second of two runs.
 func (l fileLoad) measure(ctx context.Context, url, protocol string, pids []int) (cost float64, err error) {
 	for _, n := range []int{l.requests / 2, l.requests} {
-		args := append([]string{"--npn-list=" + protocol, "--tls13-ciphers=TLS_AES_128_GCM_SHA256", "-c8", "-n" + strconv.Itoa(n),
-			"-H", "Accept-Encoding: gzip"}, l.args...)
+		args := slices.Concat(strings.Fields(protocol),
+			[]string{"--tls13-ciphers=TLS_AES_128_GCM_SHA256", "-c8", "-n" + strconv.Itoa(n), "-H", "Accept-Encoding: gzip"}, l.args)
 		before := contender.CPU(pids)
 		out, err := exec.CommandContext(ctx, "h2load", append(args, url+l.path)...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), fmt.Sprintf(" %d %s", n, l.status)) {
@@ -117,6 +123,12 @@ func randomBytes(size int) []byte {
 	return b
 }
 
+// randomPhoto begins as a JPEG does.
+func randomPhoto(size int) []byte {
+	const start = "\xff\xd8\xff\xe0\x00\x10JFIF\x00"
+	return append([]byte(start), randomBytes(size-len(start))...)
+}
+
 // writeSite gives NGINX compressed copies of the text, and the script that meshnode has to get from the worker.
 func writeSite(ctx context.Context, root string, isForNGINX bool) error {
 	var page, script bytes.Buffer
@@ -126,7 +138,7 @@ func writeSite(ctx context.Context, root string, isForNGINX bool) error {
 	for i := range 4500 {
 		fmt.Fprintf(&script, "function f%d(a) { return a + %v; }\n", i, math.Sin(float64(i)))
 	}
-	files := map[string][]byte{"index.html": page.Bytes(), "app.js": script.Bytes(), "photo.jpg": randomBytes(20_000),
+	files := map[string][]byte{"index.html": page.Bytes(), "app.js": script.Bytes(), "photo.jpg": randomPhoto(20_000),
 		"film.mp4": randomBytes(5_000_000), "long.mp4": randomBytes(20_000_000)}
 	if isForNGINX {
 		files[hashedScript] = script.Bytes()
@@ -155,7 +167,7 @@ func writeManyFiles(root, url, list string) error {
 		path := root + name(i)
 		var err error
 		if i%inFolder == 0 {
-			err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, randomBytes(13_000), 0o644))
+			err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, randomPhoto(13_000), 0o644))
 		} else {
 			err = os.Link(root+name(i-i%inFolder), path)
 		}
@@ -176,12 +188,12 @@ func filesTable(results []result) string {
 		}
 		for _, l := range listFileLoads("", mode) {
 			row := []string{l.title}
-			for _, protocol := range []string{"http/1.1", "h2"} {
+			for _, protocol := range listFileProtocols() {
 				row = append(row, spread(ours, l.title+protocol, "%.1f"), spread(theirs, l.title+protocol, "%.1f"))
 			}
 			rows = append(rows, row)
 		}
 	}
 	return table("What a page loads over HTTPS: CPU time of the front, us a request",
-		[]string{"request", "HTTP/1.1, meshnode", "NGINX", "HTTP/2, meshnode", "NGINX"}, rows)
+		[]string{"request", "HTTP/1.1, meshnode", "NGINX", "HTTP/2, meshnode", "NGINX", "10 streams at once, meshnode", "NGINX"}, rows)
 }
