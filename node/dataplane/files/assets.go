@@ -22,8 +22,8 @@ type Assets interface {
 	SingleRelease(app string) *atomic.Bool
 	// Find reports whether an asset should and can be served for path. It may block for a limited time.
 	Find(app, bundle, path string) bool
-	// ListNeighbours reports without blocking whether an asset is one that workers have served, and not the node from a root folder. It
-	// then returns the path of the nearest file of each serving release that has any.
+	// ListNeighbours reports whether an asset is one that workers have served, and not the node from a root folder. It then returns the
+	// path of the nearest file of each serving release that has any. It may block for a limited time.
 	ListNeighbours(app, path string) (neighbours []string, isAppFile bool)
 	// IsHashed reports whether a path names a script, style, font or medium that has the same bytes in every release.
 	IsHashed(path string) bool

@@ -37,7 +37,7 @@ func newPeekedFolder(t *testing.T, user *rights.User) (d *Folder, peek func(path
 				return c, ok
 			}
 		}
-		t.Skip("needs a temporary folder on ext4, XFS or Btrfs")
+		t.Skip("needs Linux 6.5, and a temporary folder on ext4, XFS or Btrfs")
 		return c, ok
 	}
 }

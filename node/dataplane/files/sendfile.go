@@ -14,6 +14,12 @@ type sourceConn struct {
 	source Source
 }
 
+// Close does not wait, as that of the socket would for a sendfile from a hung disk.
+func (c sourceConn) Close() error {
+	go c.UnixConn.Close()
+	return nil
+}
+
 // ReadFrom gets what http.ServeContent sends. A file's pages go into the socket by reference, so the proxy's read is their only copy. This
 // goroutine waits for the disk, which the proxy's event loop must never do.
 func (c sourceConn) ReadFrom(r io.Reader) (sent int64, err error) {

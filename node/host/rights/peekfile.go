@@ -3,6 +3,7 @@
 package rights
 
 import (
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -25,7 +26,7 @@ func (t *Tree) PeekFile(name string, buf []byte) (content []byte, modified time.
 		return nil, time.Time{}, false
 	}
 	defer f.Close()
-	if !known.mayRead(s) || f.Size > int64(len(buf)) {
+	if !known.mayRead(s) || f.Size > int64(len(buf)) || !f.isInMemory() {
 		return nil, time.Time{}, false
 	}
 	n, err := unix.Preadv2(fd, [][]byte{buf}, 0, unix.RWF_NOWAIT)
@@ -33,6 +34,13 @@ func (t *Tree) PeekFile(name string, buf []byte) (content []byte, modified time.
 		return nil, time.Time{}, false
 	}
 	return buf[:n], f.Modified, true
+}
+
+// isInMemory needs Linux 6.5. RWF_NOWAIT alone would not wait for a missing page, but may start to read it, which can wait for the disk.
+func (f *File) isInMemory() bool {
+	var pages unix.Cachestat_t
+	err := unix.Cachestat(uint(f.fd), &unix.CachestatRange{}, &pages, 0)
+	return err == nil && int64(pages.Cache)*int64(os.Getpagesize()) >= f.Size
 }
 
 func (e cachedDir) openFromMemory(dir, base string) (fd int, err error) {

@@ -18,10 +18,17 @@ func (mgr *Manager) ListNeighbours(app, encoded string) (neighbours []string, is
 	if f == nil || f.isOfRoot {
 		return nil, false
 	}
+	loaded, err := mgr.awaitTable(app, name, func(t *table, _ string) (has, final bool) { return t.unloaded == 0 || !t.pending, false })
+	if err == nil {
+		t = loaded
+	}
 	for _, m := range t.serving {
 		if neighbour := m.findNeighbour(name); neighbour != "" {
 			neighbours = append(neighbours, (&url.URL{Path: neighbour}).EscapedPath())
 		}
+	}
+	if len(neighbours) == 0 && t.unloaded > 0 { // none would mean that the app serves no files, and so has no say
+		return []string{encoded}, true
 	}
 	return neighbours, true
 }

@@ -34,3 +34,12 @@ func TestOnlyBuiltFilesAreHashed(t *testing.T) {
 		}
 	}
 }
+
+func TestAppKeepsItsSayWhileItsFilesAreUnknown(t *testing.T) {
+	mgr := &Manager{opts: Options{AppVersion: neverModified}}
+	mgr.tables.Store("web", &table{unloaded: 1, previous: []*manifest{{files: []assetFile{{url: "/old-0a1b2c3d.js"}}}}})
+	neighbours, isAppFile := mgr.ListNeighbours("web", "/old-0a1b2c3d.js")
+	if !isAppFile || len(neighbours) == 0 {
+		t.Errorf("the app is not asked: %v, %v", neighbours, isAppFile)
+	}
+}
