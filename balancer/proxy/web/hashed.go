@@ -31,8 +31,7 @@ func listStrangers() [2]stranger {
 	return [2]stranger{
 		{netip.MustParseAddrPort("192.0.2.1:1"), "User-Agent: meshnode\r\nAccept: */*\r\nX-Request-Id: 0000000000000001\r\n"},
 		{netip.MustParseAddrPort("198.51.100.2:2"), "User-Agent: Mozilla/5.0 (compatible; meshnode)\r\nAccept: */*\r\n" +
-			"X-Request-Id: 0000000000000002\r\nAccept-Language: de\r\nCookie: stranger=1\r\nOrigin: https://stranger.invalid\r\n" +
-			"Referer: https://stranger.invalid/\r\n"},
+			"X-Request-Id: 0000000000000002\r\nAccept-Language: de\r\nCookie: stranger=1\r\nReferer: https://stranger.invalid/\r\n"},
 	}
 }
 
@@ -125,10 +124,11 @@ func (x *exchange) loadHashed(isDue bool) {
 	})
 }
 
-// isAboutSite selects the headers that say where a request goes, as opposed to who has sent it.
+// isAboutSite selects the headers that say where a request goes, as opposed to who has sent it. Origin is among them, because an app with
+// a list of origins may send no Vary to the others.
 func isAboutSite(name []byte) bool {
 	return http1.Is(name, "host") || http1.Is(name, "x-forwarded-host") || http1.Is(name, "x-forwarded-proto") ||
-		http1.Is(name, "x-forwarded-port") || http1.Is(name, "x-forwarded-prefix")
+		http1.Is(name, "x-forwarded-port") || http1.Is(name, "x-forwarded-prefix") || http1.Is(name, "origin")
 }
 
 // askStrangers needs request without its method. It fetches the body only if the first stranger's headers are new.
@@ -155,11 +155,12 @@ func (e *Engine) askStrangers(site *Site, request []byte, edits *HeaderEdits, ve
 	if headVersion == version {
 		return cache.Response{IsUnchanged: true, Lifetime: hashedLifetime}, nil
 	}
+	again, _, againErr := ask(strangers[1], "HEAD") // shows a header that counts a client's requests, as that of a rate limit
 	resp, body, err := ask(strangers[0], "GET")
-	if err != nil || resp.Status >= 500 {
+	if againErr != nil || err != nil || resp.Status >= 500 {
 		return cache.Response{}, errNoResponse
 	}
-	if body == nil || !isPublic(resp) || !isAlike(head, resp) {
+	if body == nil || !isPublic(resp) || !isAlike(head, resp) || !isAlike(head, again) {
 		return pass, nil
 	}
 	return toStored(cache.Response{Headers: resp.Headers, Body: body, Version: headVersion, Lifetime: hashedLifetime}), nil

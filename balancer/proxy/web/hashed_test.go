@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -159,16 +160,21 @@ func testOnlyWhatStrangersGetIsKept(t *testing.T, at topology) {
 		}
 	}
 	var nonce atomic.Int64
+	var byAddress sync.Map
 	for name, before := range map[string]app{
-		"a login":          guard(401, func(r *http.Request) bool { return r.Header.Get("Cookie") == "member=1" }),
-		"any cookie":       guard(302, func(r *http.Request) bool { return r.Header.Get("Cookie") != "" }),
-		"a token":          guard(403, func(r *http.Request) bool { return r.Header.Get("Authorization") != "" }),
-		"an address":       guard(403, func(r *http.Request) bool { return r.Header.Get("X-Forwarded-For") == "127.0.0.1" }),
-		"no hot links":     guard(403, func(r *http.Request) bool { return r.Referer() == "" }),
-		"an echoed origin": echo("Origin", "Access-Control-Allow-Origin"),
-		"an echoed ID":     echo("X-Request-Id", "X-Request-Id"),
-		"a new session":    func(w http.ResponseWriter, _ *http.Request) bool { w.Header().Set("Set-Cookie", "id=1"); return true },
-		"Vary":             func(w http.ResponseWriter, _ *http.Request) bool { w.Header().Set("Vary", "Cookie"); return true },
+		"a login":       guard(401, func(r *http.Request) bool { return r.Header.Get("Cookie") == "member=1" }),
+		"any cookie":    guard(302, func(r *http.Request) bool { return r.Header.Get("Cookie") != "" }),
+		"a token":       guard(403, func(r *http.Request) bool { return r.Header.Get("Authorization") != "" }),
+		"an address":    guard(403, func(r *http.Request) bool { return r.Header.Get("X-Forwarded-For") == "127.0.0.1" }),
+		"no hot links":  guard(403, func(r *http.Request) bool { return r.Referer() == "" }),
+		"an echoed ID":  echo("X-Request-Id", "X-Request-Id"),
+		"a new session": func(w http.ResponseWriter, _ *http.Request) bool { w.Header().Set("Set-Cookie", "id=1"); return true },
+		"Vary":          func(w http.ResponseWriter, _ *http.Request) bool { w.Header().Set("Vary", "Cookie"); return true },
+		"a rate limit": func(w http.ResponseWriter, r *http.Request) bool {
+			count, _ := byAddress.LoadOrStore(r.Header.Get("X-Forwarded-For"), new(atomic.Int64))
+			w.Header().Set("X-Ratelimit-Remaining", fmt.Sprint(100-count.(*atomic.Int64).Add(1)))
+			return true
+		},
 		"a nonce": func(w http.ResponseWriter, _ *http.Request) bool {
 			w.Header().Set("Content-Security-Policy", fmt.Sprint("script-src nonce-", nonce.Add(1)))
 			return true
@@ -213,6 +219,22 @@ func TestHeadersThatNameTheSiteArePartOfTheKey(t *testing.T) {
 	s.ask(client, "GET", http.Header{})
 	s.awaitEntry(func(*cache.Entry) bool { return true })
 	if _, headers, _ := s.ask(client, "GET", http.Header{"X-Forwarded-Prefix": {"/own"}}); headers.Get("X-App") != "/own" {
+		t.Errorf("got %v", headers)
+	}
+}
+
+func TestListedOriginGetsItsOwnHeaders(t *testing.T) {
+	const partner = "https://partner.test"
+	s := newHashedSite(t, local, "script", func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Header.Get("Origin") == partner {
+			w.Header().Set("Access-Control-Allow-Origin", partner)
+		}
+		return true
+	})
+	client := s.client().Transport
+	s.ask(client, "GET", http.Header{})
+	s.awaitEntry(func(*cache.Entry) bool { return true })
+	if _, headers, _ := s.ask(client, "GET", http.Header{"Origin": {partner}}); headers.Get("Access-Control-Allow-Origin") != partner {
 		t.Errorf("got %v", headers)
 	}
 }

@@ -1,6 +1,7 @@
 package assets
 
 import (
+	"cmp"
 	"net/url"
 	"path"
 	"slices"
@@ -33,36 +34,48 @@ func (mgr *Manager) ListNeighbours(app, encoded string) (neighbours []string, is
 	return neighbours, true
 }
 
-// findNeighbour returns the file itself, or the one that is most like it: in its folder and of its kind, if possible. It is "" if
-// workers serve no file of the release.
+// findNeighbour returns the file itself, or the one that is most like it: in its folder, of its kind and with its name before the hash,
+// if possible. It is "" if workers serve no file of the release.
 func (m *manifest) findNeighbour(name string) string {
 	if m.findFile(name) != nil {
 		return name
 	}
 	for dir := path.Dir(name); ; dir = path.Dir(dir) {
-		found := m.findBelow(strings.TrimSuffix(dir, "/")+"/", path.Ext(name))
+		found := m.findBelow(strings.TrimSuffix(dir, "/")+"/", name)
 		if found != "" || dir == "/" {
 			return found
 		}
 	}
 }
 
-// findBelow prefers a file with the extension that is in dir itself.
-func (m *manifest) findBelow(dir, ext string) (found string) {
+// findBelow prefers a file with name's extension that is in dir itself, and among those the one that begins most like name.
+func (m *manifest) findBelow(dir, name string) string {
+	var inside, below string
+	ext := path.Ext(name)
 	first, _ := slices.BinarySearchFunc(m.files, dir, func(f assetFile, dir string) int { return strings.Compare(f.url, dir) })
 	for _, f := range m.files[first:] {
 		rest, isBelow := strings.CutPrefix(f.url, dir)
+		if !isBelow {
+			break
+		}
 		switch {
-		case !isBelow:
-			return found
 		case f.isOfRoot:
 		case path.Ext(rest) == ext && !strings.Contains(rest, "/"):
-			return f.url
-		case found == "" || path.Ext(rest) == ext:
-			found = f.url
+			if inside == "" || countSameStart(f.url, name) > countSameStart(inside, name) {
+				inside = f.url
+			}
+		case below == "" || path.Ext(rest) == ext:
+			below = f.url
 		}
 	}
-	return found
+	return cmp.Or(inside, below)
+}
+
+func countSameStart(a, b string) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 // IsHashed implements files.Assets. Elsewhere than in a bundler's folder, a medium with a hash is likely an upload, which can be deleted.

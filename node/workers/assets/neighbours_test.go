@@ -3,9 +3,11 @@ package assets
 import "testing"
 
 func TestNeighbourIsTheNearestFileOfWorkers(t *testing.T) {
-	m := &manifest{files: []assetFile{{url: "/a/admin/1.js"}, {url: "/a/b.css"}, {url: "/a/c.js"}, {url: "/r/d.js", isOfRoot: true}}}
+	m := &manifest{files: []assetFile{{url: "/a/admin/1.js"}, {url: "/a/b.css"}, {url: "/a/c.js"}, {url: "/a/main-1.js"},
+		{url: "/r/d.js", isOfRoot: true}}}
 	for name, want := range map[string]string{
 		"/a/c.js":       "/a/c.js",
+		"/a/main-0.js":  "/a/main-1.js",
 		"/a/old.js":     "/a/c.js",
 		"/a/old.css":    "/a/b.css",
 		"/a/admin/0.js": "/a/admin/1.js",
