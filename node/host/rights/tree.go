@@ -108,7 +108,7 @@ func (t *Tree) findDir(dir string) (e cachedDir, isKnown bool) {
 	return e, isKnown && time.Now().Before(e.expires)
 }
 
-// mayRead checks the user's access by mode, for a file that the node has opened. Hard links that are not world-readable need the full check.
+// mayRead checks the user's access to a file that the node has opened. Hard links that are not world-readable need more than the mode.
 func (e cachedDir) mayRead(s *unix.Stat_t) bool {
 	return e.user.canAccess(permOtherRead, s) && (e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0)
 }
@@ -142,7 +142,8 @@ func (t *Tree) cacheDir(dir string, d *Folder) {
 	if err != nil || unix.Fstat(d.fd, &s) != nil {
 		return
 	}
-	e := cachedDir{dev: s.Dev, ino: s.Ino, realPath: realPath, user: d.user, isLocal: isOnLocalDisk(d.fd), expires: time.Now().Add(cacheTTL)}
+	e := cachedDir{dev: s.Dev, ino: s.Ino, realPath: realPath, user: d.user, expires: time.Now().Add(cacheTTL)}
+	e.isLocal = isOnLocalDisk(d.fd)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.cache) >= maxCachedDirs {
