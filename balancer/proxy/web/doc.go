@@ -13,7 +13,7 @@
 //   - engine.go, client.go: the engine and client connections
 //   - table.go, pathprefix.go, route.go, pathforms.go, locations.go: finding a request's site and restrictions
 //   - policy.go, trust.go, limit.go, rules.go, redirect.go, basicauth.go: per-site rules
-//   - exchange.go, request.go, headers.go, body.go: one request and its states
+//   - exchange.go, pool.go, request.go, headers.go, body.go: one request and its states
 //   - dispatch.go, cookie.go, canary.go, files.go, upstream.go, idle.go, dials.go: picking a target and connecting to it
 //   - stored.go, hashed.go, kept.go, ownrequest.go: answering in place of a worker
 //   - receipts.go, outcome.go: feedback to the balancer
