@@ -106,7 +106,9 @@ func (s *shop) expectAsFromWorker(scripts []string, isPublic bool) {
 
 func (s *shop) expectSameResponse(n *lab.Node, script, who string) {
 	s.T.Helper()
-	want := s.getURL(s.N.URL(3000, script), who, "Accept-Encoding: identity") // SvelteKit has an ETag for each encoding
+	// SvelteKit has an ETag for each encoding, and the node compresses the identity.
+	want, compressed := s.getURL(s.N.URL(3000, script), who, "Accept-Encoding: identity"), s.getURL(s.N.URL(3000, script), who)
+	hasHeaders := func(a, b response) bool { return maps.EqualFunc(dropCoding(a), dropCoding(b), slices.Equal) }
 	// While a previous worker still runs, a new script comes from its bundle, with the node's ETag.
 	lab.Eventually(s.T, 20*time.Second, func() error {
 		got := s.get(n, script, who)
@@ -114,7 +116,7 @@ func (s *shop) expectSameResponse(n *lab.Node, script, who string) {
 			s.T.Fatalf("%s%s with %s: %d %.40q, but the worker sends %d %.40q", n.Name, script, who, got.status, got.body,
 				want.status, want.body)
 		}
-		if !maps.EqualFunc(dropCoding(got), dropCoding(want), slices.Equal) {
+		if !hasHeaders(got, want) && !hasHeaders(got, compressed) {
 			return fmt.Errorf("%s%s with %s: %v, but the worker sends %v", n.Name, script, who, got.header, want.header)
 		}
 		return nil
