@@ -25,14 +25,20 @@ type eventStream struct {
 
 // opensStream reports whether a request will probably get a stream. Engine.IO's handshake decides on which worker its WebSocket will be.
 func (x *exchange) opensStream(r *http1.Request) bool {
-	return isWebSocket(r.Upgrade) || x.info.session.isHandshake || x.info.subscribes ||
-		bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
+	if isWebSocket(r.Upgrade) || x.info.session.isHandshake || x.info.subscribes {
+		return true
+	}
+	return string(r.Method) != "GET" && acceptsEvents(r) // such a GET subscribes
+}
+
+func acceptsEvents(r *http1.Request) bool {
+	return bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
 }
 
 // subscribes reports whether a request asks for events in the way of a client that reconnects: EventSource, or MCP since 2026-07-28.
 func subscribes(r *http1.Request) bool {
 	if string(r.Method) == "GET" {
-		return bytes.HasPrefix(getHeader(&r.Message, "accept"), []byte(eventStreamType))
+		return acceptsEvents(r)
 	}
 	return string(getHeader(&r.Message, "mcp-method")) == "subscriptions/listen"
 }
