@@ -157,10 +157,10 @@ func TestOtherModesAcrossCrashAndUpgrade(t *testing.T) {
 			sent := load.Sent()
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+200) })
 			suite.Lost(t, "upgrade, mode "+name, load)
-			crash(t, n)
+			lab.CrashNode(t, n, 10*time.Second)
 			load = suite.LoadOn(t, 200, l, []*lab.Node{n})
 			most := 8 + suite.CountUnderWay(load) // kept connections, and what is in flight
-			crash(t, n)
+			lab.CrashNode(t, n, 10*time.Second)
 			sent = load.Sent()
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+200) })
 			total, failed, _ := load.Stop()
@@ -189,7 +189,7 @@ func TestOtherModesAcrossCrashAndUpgrade(t *testing.T) {
 		if now := datagram(t, c, "b"); now != first {
 			t.Errorf("answered by %s, and now by %s", first, now)
 		}
-		crash(t, n)
+		lab.CrashNode(t, n, 10*time.Second)
 		if now := datagram(t, c, "c"); now != first {
 			t.Errorf("answered by %s, and now by %s", first, now)
 		}
@@ -197,22 +197,6 @@ func TestOtherModesAcrossCrashAndUpgrade(t *testing.T) {
 		if now := datagram(t, c, "d"); now == first {
 			t.Errorf("answered by %s after a reload", now)
 		}
-	})
-}
-
-// crash kills the node process, and waits for the next one to answer.
-func crash(t *testing.T, n *lab.Node) {
-	t.Helper()
-	inner := n.Inner()
-	if err := syscall.Kill(inner, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	lab.Eventually(t, 10*time.Second, func() error {
-		if now := n.Inner(); now == 0 || now == inner {
-			return fmt.Errorf("the node is process %d", now)
-		}
-		_, err := n.Workers()
-		return err
 	})
 }
 
@@ -270,7 +254,7 @@ func TestService(t *testing.T) {
 	suite.Ready(t, n, 1, 20*time.Second)
 	before := suite.Pids(t, n)
 	heard("WATCHDOG=1")
-	crash(t, n)
+	lab.CrashNode(t, n, 10*time.Second)
 	heard("READY=1")
 	keeper, inner := n.PID(), n.Inner()
 	if err := os.Rename(fixture.Another(t, "new"), n.Program); err != nil { // as a package does

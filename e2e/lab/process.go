@@ -3,12 +3,14 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -124,4 +126,22 @@ func (n *Node) Logged(text string, since time.Time) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// CrashNode kills the node process, and waits for the next one to answer.
+func CrashNode(t *testing.T, n *Node, limit time.Duration) {
+	t.Helper()
+	inner := n.Inner()
+	err := syscall.Kill(inner, syscall.SIGKILL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	Eventually(t, limit, func() error {
+		if now := n.Inner(); now == 0 || now == inner {
+			return fmt.Errorf("the node is process %d", now)
+		}
+		_, statusErr := n.Status()
+		_, workersErr := n.Workers()
+		return errors.Join(statusErr, workersErr)
+	})
 }

@@ -110,7 +110,7 @@ func TestSocketsOfWorkersOutliveTheNode(t *testing.T) {
 		for what, do := range map[string]func(){
 			"reload":  func() { n.Must("reload", "web") },
 			"upgrade": func() { n.Must("upgrade", fixture.Another(t, "meshnode-next")) },
-			"crash":   func() { crashNode(t, n) },
+			"crash":   func() { lab.CrashNode(t, n, 20*time.Second) },
 		} {
 			load := lab.StartLoad(200, []*http.Client{l.Client(true), kept}, []string{n.URL(3000, "/")})
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 20) })
@@ -133,20 +133,5 @@ func TestSocketsOfWorkersOutliveTheNode(t *testing.T) {
 			}
 			return err
 		})
-	})
-}
-
-func crashNode(t *testing.T, n *lab.Node) {
-	t.Helper()
-	inner := n.Inner()
-	if err := syscall.Kill(inner, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	lab.Eventually(t, 20*time.Second, func() error {
-		if now := n.Inner(); now == 0 || now == inner {
-			return fmt.Errorf("the node is not there again")
-		}
-		_, err := n.Status()
-		return err
 	})
 }
