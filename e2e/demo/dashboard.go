@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"meshnode/cmd/meshnode/dashboard"
+	"meshnode/cmd/meshnode/display/dashboard"
 )
 
 // addContext lets the demo's commands reach the cluster as a laptop does, so that they outlast any one server.

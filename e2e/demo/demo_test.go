@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/websocket"
 
-	"meshnode/cmd/meshnode/dashboard"
+	"meshnode/cmd/meshnode/display/dashboard"
 	"meshnode/e2e/suite"
 )
 

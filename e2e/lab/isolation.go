@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/e2e/lab/binaries"
 	"meshnode/e2e/lab/installed"
 )

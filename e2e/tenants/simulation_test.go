@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/deploy/identity"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/appfile"

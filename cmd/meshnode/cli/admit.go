@@ -5,7 +5,7 @@ import (
 	"flag"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 )
 

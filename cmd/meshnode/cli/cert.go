@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/config/certfile"

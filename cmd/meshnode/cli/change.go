@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/identity"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/project"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/project"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/evidence"

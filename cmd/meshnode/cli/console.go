@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/release"
-	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
 	"meshnode/node/config"
 )

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 	"meshnode/node/config"
 )

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/term"
 
-	"meshnode/cmd/meshnode/dashboard"
-	"meshnode/cmd/meshnode/top"
+	"meshnode/cmd/meshnode/display/dashboard"
+	"meshnode/cmd/meshnode/display/top"
 	"meshnode/node/api"
 )
 

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/store/spec"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"

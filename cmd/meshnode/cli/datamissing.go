@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -11,10 +11,10 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/database"
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/config"

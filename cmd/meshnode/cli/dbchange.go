@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/rollout"
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/deploy/rollout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

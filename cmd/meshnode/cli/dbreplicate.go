@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/store/spec"

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/host/stat"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"flag"
 
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 )
 

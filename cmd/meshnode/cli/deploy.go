@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/release"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/config"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/release"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/host/dns"

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/release"
-	"meshnode/cmd/meshnode/rollout"
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/deploy/rollout"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
 	"meshnode/node/config"
 )

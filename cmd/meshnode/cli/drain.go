@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/reconcile"

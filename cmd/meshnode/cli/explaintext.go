@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -3,7 +3,7 @@ package cli
 import (
 	"flag"
 
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/node/appfile"
 )
 

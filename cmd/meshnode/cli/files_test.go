@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/store/spec"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/appfile"
 )
 

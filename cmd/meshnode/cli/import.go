@@ -4,8 +4,8 @@ import (
 	"context"
 	"flag"
 
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/importer"
-	"meshnode/cmd/meshnode/layout"
 )
 
 func importVerb() verb {

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/kinds"
-	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/deploy/kinds"
+	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )

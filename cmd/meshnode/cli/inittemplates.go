@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/cmd/meshnode/kinds"
-	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/deploy/kinds"
+	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/evidence"
 	"meshnode/store/spec"
 )

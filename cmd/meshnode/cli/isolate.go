@@ -12,7 +12,7 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/host/stat"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/api"
 )
 

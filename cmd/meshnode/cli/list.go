@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/config"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 )
 
 // momentFlag is a flag.Value for a second in the past. It is zero unless the flag is given.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/identity"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/database"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/store/spec"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/host/stat"

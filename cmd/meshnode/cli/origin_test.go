@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/deploy/identity"
+	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
 	"meshnode/store/spec"

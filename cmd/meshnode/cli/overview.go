@@ -4,7 +4,7 @@ import (
 	"flag"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/config"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/evidence"
 	"meshnode/node/reconcile"

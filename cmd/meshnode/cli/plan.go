@@ -4,7 +4,7 @@ import (
 	"context"
 	"flag"
 
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/node/api"
 )
 

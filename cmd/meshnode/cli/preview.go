@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/deploy/release"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/config"

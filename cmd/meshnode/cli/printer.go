@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 )
 

@@ -7,8 +7,8 @@ import (
 	"os"
 	"strings"
 
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/text/plaintext"
 )

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"meshnode/balancer/stats"
-	"meshnode/cmd/meshnode/dashboard"
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/screen"
-	"meshnode/cmd/meshnode/top"
+	"meshnode/cmd/meshnode/display/dashboard"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/screen"
+	"meshnode/cmd/meshnode/display/top"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

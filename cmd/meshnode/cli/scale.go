@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 	"meshnode/node/evidence"
 	"meshnode/store/spec"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 )
 

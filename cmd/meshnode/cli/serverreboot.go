@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
 )
 

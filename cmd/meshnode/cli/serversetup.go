@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/setup"
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/systemd"
 )
 
 func (c *console) describeMachine() setup.Machine {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/store/spec"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/database"
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/host/stat"

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/identity"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
 	"meshnode/node/text/foldername"

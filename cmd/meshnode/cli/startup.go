@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/appfile"
 	"meshnode/node/config"
 	"meshnode/node/host/stat"

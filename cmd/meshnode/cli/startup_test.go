@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/cmd/meshnode/systemd"
+	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/host/stat"
 )
 

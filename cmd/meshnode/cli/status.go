@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/top"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/top"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/store/spec"

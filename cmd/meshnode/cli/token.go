@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/config"
 )

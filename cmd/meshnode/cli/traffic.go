@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/top"
+	"meshnode/cmd/meshnode/display/layout"
+	"meshnode/cmd/meshnode/display/top"
 	"meshnode/node/api"
 )
 

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"strings"
 
-	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/display/layout"
 )
 
 func validateVerb() verb {

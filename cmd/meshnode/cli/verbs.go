@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/release"
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/config"

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/yamux"
 
-	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/display/screen"
 )
 
 // LoginOptions configures StartLogin.

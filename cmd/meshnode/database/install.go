@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/node/api"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/planning"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/api"
 	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"

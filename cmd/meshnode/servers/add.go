@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/store/spec"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"

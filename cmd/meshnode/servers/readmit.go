@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 )

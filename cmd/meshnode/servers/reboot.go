@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/store/tick"
 )

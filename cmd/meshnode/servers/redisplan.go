@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/databases/replicas"
 )

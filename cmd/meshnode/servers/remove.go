@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"

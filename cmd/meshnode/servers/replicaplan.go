@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"

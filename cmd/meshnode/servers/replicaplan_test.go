@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

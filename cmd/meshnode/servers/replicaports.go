@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 )
 
 // checkPorts tests each way from and to the fresh members.

@@ -1,7 +1,7 @@
 package servers
 
 import (
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

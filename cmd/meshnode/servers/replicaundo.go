@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/setup"
+	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/node/api"
 )
 

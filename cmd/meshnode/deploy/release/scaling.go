@@ -1,0 +1,157 @@
+package release
+
+import (
+	"context"
+	"slices"
+
+	"meshnode/cmd/meshnode/deploy/planning"
+	"meshnode/cmd/meshnode/deploy/project"
+	"meshnode/node/api"
+	"meshnode/node/evidence"
+	"meshnode/store/spec"
+)
+
+// chooseScaling lets the evidence decide how new apps run. Other apps keep what was chosen for them.
+func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
+	given := slices.Clone(apps)
+	for i, app := range given {
+		old := d.folder.Current[app.Name]
+		if !evidence.Applies(app) {
+			apps[i] = app.WithScaling(spec.Scaling{})
+			continue
+		}
+		clues := old.Scaling().Clues
+		if !app.SameProcess(old) || app.Web.IsHTTP() != old.Web.IsHTTP() {
+			clues = evidence.DropHandled(project.ReadClues(d.folder.Root, d.withDatabases(d.folder.Apps[i])), app, given)
+			clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
+		}
+		apps[i] = d.scaleApp(app.WithScaling(spec.Scaling{Clues: clues}), old).WithFormerServer(old)
+		d.recordScaling(apps[i])
+		d.WarnOfState(ctx, apps[i], old, d.hasSiblings())
+	}
+}
+
+func (d *draft) scaleApp(app, old spec.App) spec.App {
+	isNew := old.StartsAlone() || old.Name == ""
+	namesNumber := d.isNamed(app, spec.WorkersOverride) || d.isNamed(app, spec.TotalOverride) || app.Placement.Total > 0
+	switch {
+	case isNew && !namesNumber && app.Placement.IsZero() && !d.inheritsNumber:
+		app = evidence.Choose(app)
+	case isNew:
+	case !namesNumber || old.Scaling().Chosen == spec.Affinity:
+		app = evidence.Carry(app, old)
+	case !d.isNamed(app, spec.PinnedOverride):
+		app = evidence.KeepPin(app, old)
+	}
+	if app.IsLimited() && (d.flags.IsSet("pinned") || slices.Contains(d.file.keys[app.Name], "pinned")) {
+		app = evidence.Unpin(app) // without a total, only false is valid
+	} else if app.IsLimited() && len(app.Bundle.SharedPaths) > len(old.Bundle.SharedPaths) {
+		d.PinToSharedFiles(&app, d.isNamed(app, spec.PinnedOverride))
+	}
+	isWatched := isNew && app.Placement.Total == 0 || app.IsLimited() && (old.IsObserved() || !app.SameProcess(old))
+	return app.WithObserving(isWatched)
+}
+
+// hasLastingApp is false for a new project, also if its first deploy got no further than a step.
+func (d *draft) hasLastingApp() bool {
+	record, _ := d.id.cluster.Find(d.id.Project)
+	return slices.ContainsFunc(record.Apps, func(app api.Outline) bool {
+		return app.Kind != api.KindStep && !d.folder.Current[app.Name].IsObserved() &&
+			(d.folder.Current[app.Name].Name != "" || !slices.Contains(spec.NamesOf(d.folder.Apps), app.Name)) // not a waiting one
+	})
+}
+
+func (d *draft) isNamed(app spec.App, key string) bool {
+	return d.flags.IsSet(key) || slices.Contains(d.file.keys[app.Name], key) || slices.Contains(app.Overrides(), key)
+}
+
+func (d *draft) recordScaling(app spec.App) {
+	s := app.Scaling()
+	needed, limiting := evidence.Judge(s.Clues)
+	choice := evidence.DescribeSpread(s.Chosen)
+	reason, _ := evidence.Explain(limiting, nil)
+	switch {
+	case s.Chosen == "":
+		return
+	case evidence.HasOutgrownChoice(app), s.Chosen == spec.Affinity && needed != spec.Affinity:
+		reason = "the first deploy chose it"
+	case needed == spec.EveryCore && s.Observing:
+		reason = "its packages show no state; its first worker still may"
+	case needed == spec.EveryCore:
+		reason = "its packages show no state"
+	}
+	if s.Chosen == spec.EveryCore && app.Workers > 0 { // the default of app files
+		choice = "every server"
+	}
+	d.decisions = append(d.decisions, Decision{"workers", choice + " for " + app.Name, reason})
+}
+
+// reportConclusions tells what the leader has learned from the running workers.
+func (r *Release) reportConclusions(ctx context.Context) {
+	d := r.draft
+	current, _ := d.Client.Apps(ctx, spec.NamesOf(r.apps)) // on error, the deploy still succeeded
+	for _, planned := range r.apps {
+		app := current[planned.Name]
+		if app.Bundle.Name != planned.Bundle.Name { // it waits for a canary
+			continue
+		}
+		d.WarnOfState(ctx, app, planned, d.hasSiblings())
+		now, before := evidence.DescribeChoice(app, d.hasSiblings()), d.folder.Current[app.Name]
+		switch {
+		case now.What == "" && planned.Scaling().Chosen == spec.EveryCore:
+			d.Logf("%s", evidence.DescribeBlindSpot(app, d.hasSiblings()))
+		case now.What != evidence.DescribeChoice(before, d.hasSiblings()).What || before.IsObserved() || evidence.HasOutgrownChoice(app):
+			d.logMessage("", now)
+		}
+	}
+}
+
+// ReportGuesses is for a deploy that does not wait for its first workers.
+func (r *Release) ReportGuesses() {
+	d := r.draft
+	for _, app := range r.apps {
+		if app.Scaling().Chosen != d.folder.Current[app.Name].Scaling().Chosen {
+			m := evidence.DescribeChoice(app, d.hasSiblings())
+			d.logMessage("", evidence.Message{What: m.What, Remedy: m.Remedy})
+		}
+	}
+}
+
+// ReportLateChoices is for a change that has made new apps run at last, as by a missing variable.
+func (c Caller) ReportLateChoices(ctx context.Context, planned []spec.App) {
+	for _, app := range planned {
+		if app.StartsAlone() {
+			current, _ := c.Client.Apps(ctx, []string{app.Name}) // on error, doctor still tells
+			c.logMessage("", evidence.DescribeChoice(current[app.Name], true))
+		}
+	}
+}
+
+func (d *draft) hasSiblings() bool {
+	record, _ := d.id.cluster.Find(d.id.Project)
+	return len(d.folder.Apps) > 1 || len(record.Apps) > 1
+}
+
+// WarnOfState warns if a change scales an app against the evidence. getsSiblings is set if its project is about to have other apps.
+func (c Caller) WarnOfState(ctx context.Context, app, old spec.App, getsSiblings bool) {
+	if evidence.DescribeConflict(app, old, 0, false).What == "" { // saves the request
+		return
+	}
+	status, _ := api.Ask(ctx, c.Client, api.OpStatus, api.None{}) // in doubt, warn
+	hasSiblings := slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool {
+		return a.App != app.Name && a.Project == app.ProjectName()
+	})
+	c.logMessage("warning: ",
+		evidence.DescribeConflict(app, old, len(planning.FindHosts(status.Members, app)), getsSiblings || hasSiblings))
+}
+
+func (c Caller) logMessage(prefix string, m evidence.Message) {
+	if m.What == "" {
+		return
+	}
+	for _, line := range []string{prefix + m.What, m.Step, m.Remedy, m.Doubt} {
+		if line != "" {
+			c.Logf("%s", line)
+		}
+	}
+}
