@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/address"
-	"meshnode/node/api"
-	"meshnode/node/host/privilege"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/privilege"
+	"meshnode/node/traffic/address"
 )
 
 // reachInterval is how often this server measures its reach: which apps it can serve, locally or through a peer.

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"meshnode/node/supervisor"
 	"meshnode/node/telemetry"
+	"meshnode/node/workers/supervisor"
 )
 
 // collectAppMetrics returns the per-app values for /metrics. The key "" holds the requests that matched no app.

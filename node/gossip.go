@@ -9,8 +9,8 @@ import (
 	"meshnode/balancer"
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api/feature"
-	"meshnode/node/visitors"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/traffic/visitors"
 )
 
 // openGossip starts membership gossip and load reports. RestHooks fire when a peer subscribes to the reports, and when idle gossip is

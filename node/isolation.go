@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/node/host/isolation"
 	"meshnode/store/spec"
 )

@@ -15,7 +15,7 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
-	"meshnode/node/visitors"
+	"meshnode/node/traffic/visitors"
 )
 
 func TestPartsCloseInReverseWhateverFails(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"meshnode/mesh"
-	"meshnode/node/address"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/address"
+	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )
 

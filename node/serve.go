@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/control/doctor"
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"

@@ -8,13 +8,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/cluster/leader"
+	"meshnode/node/common/api"
 	"meshnode/node/control"
-	"meshnode/node/dataplane"
-	"meshnode/node/visitors"
+	"meshnode/node/traffic/dataplane"
+	"meshnode/node/traffic/visitors"
 	"meshnode/node/workers"
 	"meshnode/node/workers/delivery"
 )

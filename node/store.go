@@ -12,11 +12,11 @@ import (
 	"meshnode/node/host/dns"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
 	"meshnode/node/cluster/leader"
-	"meshnode/node/dataplane/certs"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/traffic/dataplane/certs"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store"
 	"meshnode/store/quorum"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 // lingerLimit is how long a node that was replaced by another binary carries the connections that cross it to their end.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"meshnode/node/api"
-	"meshnode/node/visitors"
+	"meshnode/node/common/api"
+	"meshnode/node/traffic/visitors"
 )
 
 func (n *Node) newVisitorMonitor() *visitors.Monitor {

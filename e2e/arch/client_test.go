@@ -10,10 +10,10 @@ import (
 )
 
 // sharedWithClient are the packages of the node, the mesh and the store that the portable client may import.
-var sharedWithClient = []string{"node/api", "node/bundle/...", "node/config/...", "node/reconcile", "node/host/tool", "node/host/rights",
-	"node/api/connlimit", "node/appfile", "node/cron", "node/secrets/...", "node/text/...", "node/host/stat",
-	"node/host/cgroup", "node/host/privilege", "node/host/dns", "mesh/admit", "mesh/mux", "mesh/tlsconn",
-	"node/api/feature", "node/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "store/tick",
+var sharedWithClient = []string{"node/common/api", "node/common/bundle/...", "node/common/config/...", "node/workers/reconcile", "node/host/processes/tool", "node/host/rights",
+	"node/common/api/connlimit", "node/common/appfile", "node/common/cron", "node/common/secrets/...", "node/common/text/...", "node/host/stat",
+	"node/host/processes/cgroup", "node/host/processes/privilege", "node/host/dns", "mesh/admit", "mesh/mux", "mesh/tlsconn",
+	"node/common/api/feature", "node/common/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "store/tick",
 	"balancer/stats"}
 
 const maxClientModules = 27

@@ -20,20 +20,20 @@ var layers = [][]component{
 	{{"node"}},
 	{{"node/control/..."}},
 	{{"node/workers/..."}, {"node/monitor/..."}, {"node/databases/..."}, {"node/previews"}},
-	{{"node/copies/..."}, {"node/dataplane/..."}, {"node/visitors"}},
-	{{"node/cluster/..."}, {"node/supervisor/..."}},
-	{{"node/address"}, {"node/bundle/..."}, {"node/evidence"}, {"node/logs"}, {"node/nameserver"}, {"node/reconcile"},
+	{{"node/copies/..."}, {"node/traffic/dataplane/..."}, {"node/traffic/visitors"}},
+	{{"node/cluster/..."}, {"node/workers/supervisor/..."}},
+	{{"node/traffic/address"}, {"node/common/bundle/..."}, {"node/common/evidence"}, {"node/workers/logs"}, {"node/traffic/nameserver"}, {"node/workers/reconcile"},
 		{"node/telemetry/..."}},
-	{{"node/secrets/..."}},
-	{{"node/appfile"}},
-	{{"node/api/..."}, {"node/config/...", "node/host/..."}, {"node/cron"}},
-	{{"node/text/..."}},
+	{{"node/common/secrets/..."}},
+	{{"node/common/appfile"}},
+	{{"node/common/api/..."}, {"node/common/config/...", "node/host/..."}, {"node/common/cron"}},
+	{{"node/common/text/..."}},
 	{{"mesh/..."}, {"balancer/..."}, {"store/..."}},
 }
 
 // upwardTestImports are what the tests of a package may import from a higher layer.
 var upwardTestImports = map[string]string{
-	"balancer/proxy": "node/supervisor/nodeipc", // a real Node.js worker
+	"balancer/proxy": "node/workers/supervisor/nodeipc", // a real Node.js worker
 }
 
 // findComponent returns the layer of a package and the index of its component there, or -1 twice.

@@ -16,8 +16,8 @@ import (
 const (
 	allowedSkips = ".ci/allowed-skips"
 
-	preloadFolder = "node/supervisor/nodeipc/preload"
-	preloadDesign = "node/supervisor/DESIGN.md"
+	preloadFolder = "node/workers/supervisor/nodeipc/preload"
+	preloadDesign = "node/workers/supervisor/DESIGN.md"
 )
 
 var (

@@ -119,7 +119,7 @@ func (tree *sourceTree) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range tree.sources {
 		if f.test ||
-			!slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/deploy/planning", "cmd/meshnode/deploy/rollout",
+			!slices.Contains([]string{"node/common/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/deploy/planning", "cmd/meshnode/deploy/rollout",
 				"cmd/meshnode/restore"},
 				f.dir) {
 			continue
@@ -381,7 +381,7 @@ var gauges = map[string]string{
 }
 
 // metricPrefixes lists the packages whose metrics do not begin with their name.
-var metricPrefixes = map[string]string{"node/logs": "output"}
+var metricPrefixes = map[string]string{"node/workers/logs": "output"}
 
 // kindSaid is what a comment says of a metric that has a column of its own.
 var kindSaid = regexp.MustCompile(`^(counter|gauge)(: |, )`)

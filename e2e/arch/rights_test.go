@@ -9,8 +9,8 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 
 // untrustedPathPackages are packages that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
-var untrustedPathPackages = []string{"node/dataplane/files", "node/supervisor", "node/logs", "node/supervisor/globs",
-	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/workers/appdata", "node/bundle"}
+var untrustedPathPackages = []string{"node/traffic/dataplane/files", "node/workers/supervisor", "node/workers/logs", "node/workers/supervisor/globs",
+	"node/workers/supervisor/policy", "node/traffic/dataplane", "node/workers/delivery", "node/workers/appdata", "node/common/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
 var fileCalls = map[string][]string{
@@ -25,27 +25,27 @@ var fileCalls = map[string][]string{
 // fileCallExceptions are the files of these packages that may: what they open no other user can change, or they have taken that user's
 // rights before.
 var fileCallExceptions = map[string]string{
-	"node/bundle/store.go":                "pieces in the data folder",
-	"node/bundle/reuse.go":                "below an os.Root, without following links, and only the inodes that the ledger names",
-	"node/bundle/stamp.go":                "ledgers in the data folder, and the cache of the user who deploys",
-	"node/bundle/unpack.go":               "a new folder that its user does not have yet",
-	"node/dataplane/former.go":            "marks in the data folder",
-	"node/dataplane/unixsockets.go":       "within User.Do",
-	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
-	"node/workers/appdata/leftover.go":    "a folder of the data folder that no worker may enter",
-	"node/workers/appdata/receive.go":     "a folder of the data folder that no worker may enter",
-	"node/workers/appdata/disks.go":       "a folder of the data folder that no worker may enter",
-	"node/workers/appdata/receipts.go":    "a folder of the data folder that no worker may enter",
-	"node/workers/appdata/usage.go":       "a folder of the data folder that no worker may enter",
-	"node/workers/appdata/sharedpath.go":  "the folder that all shared paths are in",
-	"node/workers/appdata/store.go":       "the folder that all releases of a project are in",
-	"node/workers/delivery/virtualenv.go": "a new folder that its user does not have yet",
-	"node/supervisor/descriptors.go":      "the folder of sockets in the data folder, and a pipe",
-	"node/supervisor/health.go":           "an address",
-	"node/supervisor/notify.go":           "a name without a file",
-	"node/logs/book.go":                   "stored logs in the data folder",
-	"node/logs/accesslog.go":              "stored logs in the data folder",
-	"node/logs/folder.go":                 "their names",
+	"node/common/bundle/store.go":            "pieces in the data folder",
+	"node/common/bundle/reuse.go":            "below an os.Root, without following links, and only the inodes that the ledger names",
+	"node/common/bundle/stamp.go":            "ledgers in the data folder, and the cache of the user who deploys",
+	"node/common/bundle/unpack.go":           "a new folder that its user does not have yet",
+	"node/traffic/dataplane/former.go":       "marks in the data folder",
+	"node/traffic/dataplane/unixsockets.go":  "within User.Do",
+	"node/workers/delivery/retire.go":        "folders of releases, whose parents are the node's",
+	"node/workers/appdata/leftover.go":       "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/receive.go":        "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/disks.go":          "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/receipts.go":       "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/usage.go":          "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/sharedpath.go":     "the folder that all shared paths are in",
+	"node/workers/appdata/store.go":          "the folder that all releases of a project are in",
+	"node/workers/delivery/virtualenv.go":    "a new folder that its user does not have yet",
+	"node/workers/supervisor/descriptors.go": "the folder of sockets in the data folder, and a pipe",
+	"node/workers/supervisor/health.go":      "an address",
+	"node/workers/supervisor/notify.go":      "a name without a file",
+	"node/workers/logs/book.go":              "stored logs in the data folder",
+	"node/workers/logs/accesslog.go":         "stored logs in the data folder",
+	"node/workers/logs/folder.go":            "their names",
 }
 
 func checkFileCalls(tree *sourceTree) []string {

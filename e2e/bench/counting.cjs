@@ -5,7 +5,7 @@ const { fork } = require('child_process');
 const { channel } = require('diagnostics_channel');
 const http = require('http');
 const net = require('net');
-const counter = require('../../node/supervisor/nodeipc/preload/count.cjs');
+const counter = require('../../node/workers/supervisor/nodeipc/preload/count.cjs');
 
 const connections = 16;
 const each = 25; // requests on a connection in one turn

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	figure "meshnode/node/monitor/capacity"
 )
 

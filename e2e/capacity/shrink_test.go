@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func readMetrics(t *testing.T, n *lab.Node) map[string]float64 {

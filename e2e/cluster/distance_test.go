@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/wire"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // echoingSite names its worker, and sends back what comes over a WebSocket.

@@ -17,7 +17,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // habit is one invocation that people have in their scripts, and what they know of its outcome.

@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // TestDeploy deploys to three servers, updates the app, has a broken release refused and rolls back. A server that joins after the source

@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/project"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

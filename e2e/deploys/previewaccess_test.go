@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 
@@ -71,7 +71,7 @@ func (c rawClient) send(method, path string, value any) (status int, answer stri
 
 // listOperations reads the API's table, so that no new operation can be missed.
 func listOperations(t *testing.T) (patterns []string) {
-	text, err := os.ReadFile(lab.Path(t, "node/api/operations.go"))
+	text, err := os.ReadFile(lab.Path(t, "node/common/api/operations.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

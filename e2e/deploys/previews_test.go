@@ -18,7 +18,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/manual"
 	"meshnode/e2e/project"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

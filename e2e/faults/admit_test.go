@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // A server with nothing but a join address shows a code, and serves once that was typed on a server of the cluster, whichever it is.

@@ -12,7 +12,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // A worker that has begun to drain keeps its connections when the node's process is replaced, and ends with the last of them.

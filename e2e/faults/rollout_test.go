@@ -10,7 +10,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // A release that fails only on the second server is rolled back on the first and never reaches the third. The command exits with 2 and

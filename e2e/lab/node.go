@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Node is a meshnode process on a host, over its restarts.

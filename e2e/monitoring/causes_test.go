@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 var runs = flag.Int("runs", 10, "how often each cause is tried at full size")

@@ -17,7 +17,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // cluster is a lab cluster that records the messages sent to its notification webhook.

@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestRequestsAreCountedOnce(t *testing.T) {

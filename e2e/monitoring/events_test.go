@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Events of all kinds survive the loss of the server that first recorded them and a restart of the other nodes.

@@ -10,7 +10,7 @@ import (
 	"meshnode/e2e/browser"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 var screenshots = flag.String("screenshots", "", "folder that keeps the screenshots of TestPageInChromium")

@@ -3,7 +3,7 @@ package random
 import (
 	"fmt"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func (w *world) setFloatingIPs() error {

@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/tenants"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // TestProjectsStayApart runs the sequences of package tenants on real servers. Without flags it runs one fixed sequence.

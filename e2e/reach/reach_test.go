@@ -19,7 +19,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // cluster is a lab with its nodes.

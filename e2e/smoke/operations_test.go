@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const secret = "s3cret-of-the-shop"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // chatServer uses Redis only if it is given one. Any server will do for that.

@@ -15,7 +15,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // sqliteProgram stores a row for each POST, and responds with their number.

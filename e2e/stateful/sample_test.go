@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // everyCore is the number of cores in a sampleCluster.

@@ -8,7 +8,7 @@ import (
 	"meshnode/e2e/crowd"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestIdleStreamsSendNoRequestsToANewServer(t *testing.T) {

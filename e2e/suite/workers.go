@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // PidsOf returns the workers' PIDs, keyed by "node/app/worker".

@@ -18,7 +18,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/traffic"
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 )
 
 // appUser is the user of the apps in these tests. No such user need exist.

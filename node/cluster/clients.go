@@ -7,7 +7,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 type clientPool struct {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestCopierRetriesAndBeginsAgainWithAReturnedPeer(t *testing.T) {

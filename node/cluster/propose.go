@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/dataplane/passwords"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/evidence"
+	"meshnode/node/traffic/dataplane/passwords"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

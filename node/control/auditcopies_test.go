@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/control/audit"
 )
 

@@ -12,8 +12,8 @@ import (
 	"filippo.io/age"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/capacity"
 	"meshnode/node/monitor/history"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/control/audit"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

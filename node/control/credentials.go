@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
-	"meshnode/node/secrets"
 	"meshnode/node/workers/assets"
 	"meshnode/store/spec"
 )

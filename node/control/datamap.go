@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/evidence"
+	"meshnode/node/common/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

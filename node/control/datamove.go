@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // handleMoveData runs a step of "meshnode data move" on the server that the request names.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/secrets"
+	"meshnode/node/common/api"
+	"meshnode/node/common/secrets"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strconv"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

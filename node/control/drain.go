@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

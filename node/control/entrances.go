@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

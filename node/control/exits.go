@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

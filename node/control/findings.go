@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/host/cgroup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/host/processes/cgroup"
 	"meshnode/node/monitor"
 	"meshnode/store/spec"
 )

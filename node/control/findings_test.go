@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 func TestFindingsAreMergedAndRanked(t *testing.T) {

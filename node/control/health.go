@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/health"
 	"meshnode/store/spec"
 )

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Bounds of what is held back to be put into order.

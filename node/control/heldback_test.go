@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestLinesOfSeveralNodesComeInOrder(t *testing.T) {

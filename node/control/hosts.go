@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -9,15 +9,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
+	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/events"
 	"meshnode/node/monitor/notify"
-	"meshnode/node/secrets"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

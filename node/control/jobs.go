@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/cron"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/cron"
 	"meshnode/node/monitor/events"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/address"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/monitor/health"
+	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 // troubledReports has a finding of each source that needs no database.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/dataplane/rules"
-	"meshnode/node/secrets"
+	"meshnode/node/common/secrets"
+	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/assets"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 )
 
 // ErrLeaveRequested is the shutdown cause after a remote request to leave. The node must still drain and call Depart.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestServerWithoutASuccessorStays(t *testing.T) {

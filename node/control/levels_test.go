@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 )
 
 const newestFeature = feature.Feature(feature.Current)

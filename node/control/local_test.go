@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

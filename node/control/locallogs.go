@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
-	prints "meshnode/node/logs"
-	"meshnode/node/secrets"
+	"meshnode/node/common/api"
+	"meshnode/node/common/secrets"
+	prints "meshnode/node/workers/logs"
 )
 
 // handleLocalLogs streams the output of this node's workers. In follow mode, a KindNow line separates past lines from live ones.

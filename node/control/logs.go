@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 )
 
 // Times of following a log over the cluster.

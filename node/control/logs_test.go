@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	prints "meshnode/node/logs"
+	"meshnode/node/common/api"
+	prints "meshnode/node/workers/logs"
 )
 
 // newTestTail returns a log merger for the servers a and b, which the test feeds, and the lines that it emits.

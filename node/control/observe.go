@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/evidence"
-	"meshnode/node/host/procfs"
-	prints "meshnode/node/logs"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/evidence"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/workers/appdata"
+	prints "meshnode/node/workers/logs"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

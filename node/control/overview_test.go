@@ -3,10 +3,10 @@ package control
 import (
 	"testing"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -1,8 +1,8 @@
 package control
 
 import (
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/store/spec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 )

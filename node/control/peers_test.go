@@ -12,9 +12,9 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 )
 
 // withPeer returns a server without a configuration. Its only peer, h1, serves these routes on loopback.

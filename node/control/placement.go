@@ -3,8 +3,8 @@ package control
 import (
 	"context"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/health"
 	"meshnode/store/spec"
 )

@@ -5,10 +5,10 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/databases"
-	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

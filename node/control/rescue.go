@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/copies/hourly"
 	"meshnode/store"
 	"meshnode/store/fsm"

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

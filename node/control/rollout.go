@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

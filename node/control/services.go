@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
+	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
-	"meshnode/node/secrets"
 	"meshnode/store/spec"
 )
 

@@ -3,7 +3,7 @@ package control
 import (
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

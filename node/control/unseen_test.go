@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestServerThatGossipHasNotMet(t *testing.T) {

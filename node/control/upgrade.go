@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/tool"
+	"meshnode/node/workers/supervisor"
 )
 
 const versionTimeout = 10 * time.Second

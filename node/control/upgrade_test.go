@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestUpgradeRefusesWhatIsNoMeshnode(t *testing.T) {

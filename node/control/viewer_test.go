@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/events"
 	"meshnode/node/monitor/history"

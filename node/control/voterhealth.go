@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store"
 )
 

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/dataplane"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/traffic/dataplane"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 )
 

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
-	"meshnode/node/dataplane"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

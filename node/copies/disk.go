@@ -14,7 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

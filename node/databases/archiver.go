@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"

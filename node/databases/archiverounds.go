@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/store/spec"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/host/pipe"
 	"meshnode/store/spec"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 // shrunkNights is for how long a dump that has shrunk is a finding.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/databases/engine"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"

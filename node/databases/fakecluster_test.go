@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

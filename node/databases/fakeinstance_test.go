@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/databases/archive"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/databases/bucket"
 	"meshnode/node/databases/engine"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // interruptEverywhere runs the command once for each of its calls, which fails, with and without its effect.

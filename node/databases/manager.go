@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/bucket"
 	"meshnode/node/databases/engine"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/databases/engine"
 	"meshnode/store/spec"
 	"meshnode/store/tick"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 )
 

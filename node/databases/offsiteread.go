@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/bucket"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/databases/engine"
 )
 

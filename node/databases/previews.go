@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

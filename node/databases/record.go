@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
 	"meshnode/store/fsm"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/sentinel"
 	"meshnode/store/spec"

@@ -3,8 +3,8 @@ package databases
 import (
 	"context"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/node/databases/sentinel"
 )
 

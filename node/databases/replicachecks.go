@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/tick"

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/tick"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/pipe"
 	"meshnode/store/spec"
 )

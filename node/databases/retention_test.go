@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/store/fsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // successionTime is for how long a cluster must be alone in a bucket before it counts as the successor of the others.

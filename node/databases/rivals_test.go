@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestRehearsalIsNeverTakenForProduction(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/store/spec"
 	"meshnode/store/tick"

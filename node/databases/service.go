@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

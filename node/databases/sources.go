@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

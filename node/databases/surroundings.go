@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/engine"
 	"meshnode/store/fsm"

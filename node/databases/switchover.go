@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/tick"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 // minSlowShare is the share of an app's requests that must be slow cluster-wide, so that one quiet server cannot raise a warning.

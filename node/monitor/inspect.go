@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"meshnode/balancer/proxy/sockdiag"
-	"meshnode/node/api"
-	"meshnode/node/host/procfs"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/procfs"
 )
 
 const (

@@ -11,12 +11,12 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/dataplane"
+	"meshnode/node/common/api"
 	"meshnode/node/host/load"
 	"meshnode/node/monitor/history"
 	"meshnode/node/monitor/slowness"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

@@ -8,7 +8,7 @@ import (
 
 	"meshnode/balancer/proxy/sockdiag"
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/workers/reconcile"
 )
 
 const maxReportedRoutes = 3

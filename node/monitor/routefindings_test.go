@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // simulateSite sends an hour of requests to three servers, with a deploy in the middle. It returns the first finding about routes, and

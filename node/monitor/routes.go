@@ -9,8 +9,8 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/history"
 )
 

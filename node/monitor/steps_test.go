@@ -5,15 +5,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/dataplane"
+	"meshnode/node/common/api"
 	"meshnode/node/host/load"
 	"meshnode/node/monitor/capacity"
 	"meshnode/node/monitor/history"
 	"meshnode/node/monitor/slowness"
-	"meshnode/node/supervisor"
+	"meshnode/node/traffic/dataplane"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/slowness"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

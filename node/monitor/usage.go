@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/host/cgroup"
-	"meshnode/node/host/procfs"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/monitor/capacity"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

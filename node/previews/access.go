@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/secrets"
+	"meshnode/node/common/api"
+	"meshnode/node/common/secrets"
 	"meshnode/store/spec"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -14,10 +14,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
-	"meshnode/node/appfile"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

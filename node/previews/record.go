@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 	"meshnode/store/tick"

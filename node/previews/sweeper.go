@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 	"meshnode/store/wholefile"

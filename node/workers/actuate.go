@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/evidence"
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/evidence"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

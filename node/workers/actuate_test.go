@@ -11,12 +11,12 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/evidence"
-	"meshnode/node/logs"
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/logs"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

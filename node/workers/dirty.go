@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

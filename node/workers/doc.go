@@ -1,4 +1,4 @@
-// Package workers decides which workers run on this server. It compares the configuration with the running processes (node/reconcile) and
+// Package workers decides which workers run on this server. It compares the configuration with the running processes (node/workers/reconcile) and
 // has the supervisor start and stop them.
 //
 // A slot is a worker's numbered place in its app. A job runs on a schedule; a step, such as a migration, runs once during a deploy. A

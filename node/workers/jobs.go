@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/cron"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/cron"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 	"meshnode/store/tick"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

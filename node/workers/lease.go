@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

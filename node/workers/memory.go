@@ -3,11 +3,11 @@ package workers
 import (
 	"slices"
 
-	"meshnode/node/host/procfs"
+	"meshnode/node/host/processes/procfs"
 
-	"meshnode/node/host/cgroup"
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
+	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
 )
 
 // memoryBudget divides free memory among the waves of one reconcile round. A wave is a batch of workers replaced together; it needs extra

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
 )
 
 func TestWavesShareTheFreeMemory(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/dataplane"
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/keeper"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
+	"meshnode/node/workers/supervisor/keeper"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

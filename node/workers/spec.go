@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/dataplane"
-	"meshnode/node/evidence"
-	"meshnode/node/logs"
-	"meshnode/node/secrets"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/evidence"
+	"meshnode/node/common/secrets"
+	"meshnode/node/traffic/dataplane"
+	"meshnode/node/workers/logs"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

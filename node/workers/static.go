@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/dataplane/files"
 	"meshnode/node/host/rights"
-	"meshnode/node/reconcile"
-	"meshnode/node/supervisor"
+	"meshnode/node/traffic/dataplane/files"
+	"meshnode/node/workers/reconcile"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

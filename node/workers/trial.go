@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

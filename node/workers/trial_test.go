@@ -3,7 +3,7 @@ package workers
 import (
 	"testing"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -10,14 +10,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/config"
-	"meshnode/node/dataplane"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 

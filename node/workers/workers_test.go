@@ -10,8 +10,8 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/logs"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/logs"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -1,7 +1,7 @@
 // Package spec defines the cluster's replicated configuration: the apps, their worker counts per node and their current releases.
 //
 // It is pure: no I/O, no clock, no goroutines, and it imports no other package of the project. It does not say how a
-// value changes (store/fsm does) nor how a node follows it (node/reconcile does).
+// value changes (store/fsm does) nor how a node follows it (node/workers/reconcile does).
 //
 // Concurrency: values are plain data. A Cluster that came out of the store is shared by many readers and must never be
 // changed; take App.Clone before editing one.

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/config"
-	"meshnode/node/config/certfile"
-	"meshnode/node/text/plaintext"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
+	"meshnode/node/common/config/certfile"
+	"meshnode/node/common/text/plaintext"
 )
 
 const maxCertFileBytes = 256 << 10

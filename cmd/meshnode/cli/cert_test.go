@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestCert(t *testing.T) {

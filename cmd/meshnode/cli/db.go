@@ -15,9 +15,9 @@ import (
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

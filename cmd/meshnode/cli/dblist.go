@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"flag"
 
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func deleteVerb() verb {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

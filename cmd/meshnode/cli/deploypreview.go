@@ -10,8 +10,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

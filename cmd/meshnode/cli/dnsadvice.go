@@ -8,7 +8,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

@@ -13,9 +13,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/api"
-	"meshnode/node/reconcile"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 

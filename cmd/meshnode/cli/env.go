@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

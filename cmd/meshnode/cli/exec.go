@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func execVerb() verb {

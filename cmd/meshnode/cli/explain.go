@@ -5,7 +5,7 @@ import (
 	"flag"
 	"net/netip"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func explainVerb() verb {

@@ -21,10 +21,10 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
-	"meshnode/node/bundle/backup"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/config"
 	"meshnode/store/spec"
 )
 

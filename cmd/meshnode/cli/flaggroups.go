@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 )
 
 type flagGroup struct {

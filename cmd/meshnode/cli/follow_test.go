@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

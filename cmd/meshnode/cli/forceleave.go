@@ -6,7 +6,7 @@ import (
 	"flag"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func forceLeaveVerb() verb {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 )
 
 func helpVerb() verb {

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
 	"meshnode/store/spec"
 )
 

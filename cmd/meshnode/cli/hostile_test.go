@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // hostile holds terminal control sequences and other fragments that can disguise a line of output.

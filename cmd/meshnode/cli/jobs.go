@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

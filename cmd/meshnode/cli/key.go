@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func keyVerb() verb {

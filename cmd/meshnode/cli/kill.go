@@ -8,7 +8,7 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func killVerb() verb {

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func leaveVerb() verb {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

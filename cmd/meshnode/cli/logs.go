@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 )
 
 const defaultLogLines = 15

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 // manPage renders the whole help in man(7) format. It omits the date, so the page is reproducible for a version.

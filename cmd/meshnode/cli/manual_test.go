@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 var (

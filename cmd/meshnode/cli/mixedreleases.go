@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // formatMixedReleases lists which servers run which release, for apps that run more than one. Lines wrap at width columns.

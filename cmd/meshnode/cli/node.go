@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 type commandGroup struct{ title, names string }

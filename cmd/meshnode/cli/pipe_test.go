@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // pipeListener hands connections to a server without a network, so that a test can run in fake time.

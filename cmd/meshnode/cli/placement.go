@@ -10,9 +10,9 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/evidence"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"flag"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func planVerb() verb {

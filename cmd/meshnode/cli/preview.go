@@ -12,10 +12,10 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/config"
-	"meshnode/node/secrets"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
+	"meshnode/node/common/secrets"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func purgeVerb() verb {

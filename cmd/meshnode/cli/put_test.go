@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 	"meshnode/store/spec"
 )
 

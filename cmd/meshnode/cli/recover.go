@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // recoverLimit is how long the node may take to start anew and to become the leader: its own limits add up to less.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/appfile"
-	"meshnode/node/config"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
 )
 
 // The tables in docs/reference.md match the program's flags and app file keys; -update regenerates them.

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/store/spec"
 )
 

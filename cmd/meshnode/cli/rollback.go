@@ -9,7 +9,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func rollbackVerb() verb {

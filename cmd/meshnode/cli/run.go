@@ -4,8 +4,8 @@ import (
 	"context"
 	"flag"
 
-	"meshnode/node/appfile"
-	"meshnode/node/config"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // crowded returns a cluster with long names and many problems.

@@ -11,8 +11,8 @@ import (
 	"strconv"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

@@ -20,8 +20,8 @@ import (
 	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
 )
 

@@ -13,8 +13,8 @@ import (
 	"meshnode/cmd/meshnode/database"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 )
 
 func snapshotVerb() verb {

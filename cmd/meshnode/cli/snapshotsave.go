@@ -12,7 +12,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
 )
 

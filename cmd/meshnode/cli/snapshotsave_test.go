@@ -16,8 +16,8 @@ import (
 	"filippo.io/age"
 
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

@@ -19,9 +19,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // TestMain sets a time zone, because a missing conversion does not show in UTC.

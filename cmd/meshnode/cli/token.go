@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 // tokenFlags are the flags of the verb token.

@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // noteUnheard says which servers have not contributed to what a command prints.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func statusWithSilentServer() api.Route {

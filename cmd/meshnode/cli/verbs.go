@@ -14,9 +14,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/config"
 	"meshnode/store/spec"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 func TestHelp(t *testing.T) {

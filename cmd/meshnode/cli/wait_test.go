@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"flag"
 	"fmt"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func whoamiVerb() verb {

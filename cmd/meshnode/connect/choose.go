@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // headStart is how long a server may be silent before the next is tried beside it.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // openFake acts as the address says.

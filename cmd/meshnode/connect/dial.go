@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 // Dialer opens a connection to a node's control API.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const maxFound = 5

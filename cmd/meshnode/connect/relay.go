@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/yamux"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // RelayCommand is the hidden subcommand that a Tunnel runs on the server over SSH.

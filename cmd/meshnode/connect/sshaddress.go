@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // SSHPrefix is the URL scheme of SSH addresses.

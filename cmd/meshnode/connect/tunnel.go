@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // TunnelOptions configures NewTunnel.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/apitest"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/apitest"
 	"meshnode/store/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 // HasNode reports whether this build can run a node.

@@ -14,13 +14,13 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/node"
-	"meshnode/node/api"
 	"meshnode/node/cluster/advertise"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/control/doctor"
 	"meshnode/node/host/isolation"
-	"meshnode/node/supervisor/keeper"
 	"meshnode/node/telemetry"
+	"meshnode/node/workers/supervisor/keeper"
 	"meshnode/store/spec"
 )
 

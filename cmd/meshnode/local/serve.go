@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 
-	"meshnode/node/dataplane/files"
+	"meshnode/node/traffic/dataplane/files"
 	"meshnode/store/spec"
 )
 

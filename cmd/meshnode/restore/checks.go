@@ -8,8 +8,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 )
 

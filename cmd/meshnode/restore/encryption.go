@@ -8,8 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 )
 
 // ErrOtherKey means that none of the keys opens a snapshot.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/bundle/backup"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 )
 

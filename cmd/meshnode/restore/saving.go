@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/database"
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

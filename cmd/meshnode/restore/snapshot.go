@@ -12,8 +12,8 @@ import (
 	"os"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/stat"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

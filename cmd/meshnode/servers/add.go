@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/store/spec"
 )
 

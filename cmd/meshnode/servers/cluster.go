@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Options configures Open.

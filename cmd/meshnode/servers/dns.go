@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // servingTimeout is how long a server may take to join, fetch its apps and start them.

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

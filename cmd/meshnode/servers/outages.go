@@ -3,7 +3,7 @@ package servers
 import (
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // resetFormerMembers makes new servers of the named ones that the cluster has removed, or that have one of its earlier keys.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

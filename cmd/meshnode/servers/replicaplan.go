@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"
 )

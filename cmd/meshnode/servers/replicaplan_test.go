@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestChooseReplicaNodes(t *testing.T) {

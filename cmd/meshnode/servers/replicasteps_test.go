@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // replicaModel is four servers, of which "a" has the data.

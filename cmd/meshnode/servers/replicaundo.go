@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func (r *Replicator) formatUndoCommand() string {

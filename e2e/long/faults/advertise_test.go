@@ -10,7 +10,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // A member corrects an unreachable stored address, whether it belongs to another network or to a local bridge.

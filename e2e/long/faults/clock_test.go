@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/lab/clock"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // jumps are what a clock may do: a wrong time zone, a bad source of time, an empty battery.

@@ -21,7 +21,7 @@ import (
 	"meshnode/e2e/lab/wire"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // state is what nobody without the key may change.

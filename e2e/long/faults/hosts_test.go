@@ -16,7 +16,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // optionalSyscalls are system calls that Linux 4.19 lacks or that containers refuse. strace ignores names that it does not know.

@@ -18,7 +18,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // impostor plays a peer, from the client's place, with a certificate that the cluster key has signed.

@@ -9,7 +9,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/machines"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestRestoreSparesTheStandbys(t *testing.T) {

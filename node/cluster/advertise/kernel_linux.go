@@ -14,7 +14,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/address"
+	"meshnode/node/traffic/address"
 )
 
 // ReadHost asks the kernel for this server's addresses, through rtnetlink(7).

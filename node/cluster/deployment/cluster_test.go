@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

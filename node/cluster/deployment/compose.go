@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

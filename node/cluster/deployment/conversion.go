@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/store/spec"
 )
 

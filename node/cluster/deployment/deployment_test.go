@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"meshnode/node/evidence"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/evidence"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/advertise"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/store/wholefile"
 )
 

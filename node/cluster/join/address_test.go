@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 func TestChooseAddress(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh/admit"
 	"meshnode/mesh/mux"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 // askEvery is the pause between two requests for admission.

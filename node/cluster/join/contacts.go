@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/advertise"
+	"meshnode/node/common/api"
 )
 
 // restartTimeout is longer than the keeper (the parent process) waits for a new node process.

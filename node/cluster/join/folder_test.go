@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 func openTestFolder(t *testing.T) *Folder {

@@ -3,8 +3,8 @@ package join
 import (
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 func TestFounds(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/config"
 	"meshnode/store/fsm"
 )
 

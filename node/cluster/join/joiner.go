@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/store"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/config"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

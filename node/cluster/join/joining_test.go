@@ -19,8 +19,8 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/meshtest"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
 )
 
 func TestReminderRepeatsAfterAWhile(t *testing.T) {

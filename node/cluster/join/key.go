@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/store/wholefile"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/wholefile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 // Seed is a join address of another server.

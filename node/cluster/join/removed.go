@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 const givenUpFile = config.RemovedFile

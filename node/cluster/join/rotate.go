@@ -11,8 +11,8 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 )

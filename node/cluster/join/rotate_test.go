@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 // ring is a Keyring in a folder of its own, with what it had set last.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

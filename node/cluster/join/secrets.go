@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

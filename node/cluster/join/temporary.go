@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"meshnode/mesh"
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh/admit"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

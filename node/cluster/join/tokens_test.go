@@ -10,8 +10,8 @@ import (
 
 	"meshnode/mesh/admit"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/reconcile"
+	"meshnode/node/workers/reconcile"
 )
 
 // minBaselineRequests is how many successful requests the previous release needs to be a reliable baseline.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/reconcile"
+	"meshnode/node/workers/reconcile"
 )
 
 func TestWhichReleasesAreRefused(t *testing.T) {

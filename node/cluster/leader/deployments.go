@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -1,7 +1,7 @@
 // Package leader runs the Raft leader's cluster-wide tasks: choosing voters, driving rollouts and deployments, and placing the workers of
 // apps that have a cluster-wide total.
 //
-// The decisions themselves are pure functions in store/quorum, node/reconcile and node/cluster/deployment.
+// The decisions themselves are pure functions in store/quorum, node/workers/reconcile and node/cluster/deployment.
 //
 // Concurrency: the store runs each task in its own goroutine while this server is leader. RenewLease may be called at any time.
 //

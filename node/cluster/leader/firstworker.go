@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

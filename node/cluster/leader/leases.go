@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -10,8 +10,8 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

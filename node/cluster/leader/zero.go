@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

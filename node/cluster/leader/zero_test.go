@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

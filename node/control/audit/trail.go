@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 // Files in the data folder, for accepted changes and for changes that the caller's role forbids.

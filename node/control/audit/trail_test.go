@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 )
 
 // recordsIn are those of a node h1 with its audit log in a folder.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/nodeipc"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/tool"
+	"meshnode/node/workers/supervisor"
+	"meshnode/node/workers/supervisor/nodeipc"
 	"meshnode/store/spec"
 )
 

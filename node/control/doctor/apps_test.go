@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/host/cgroup"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/workers/supervisor"
 )
 
 func TestNeeds(t *testing.T) {

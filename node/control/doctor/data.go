@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/workers/appdata"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

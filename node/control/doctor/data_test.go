@@ -11,9 +11,9 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

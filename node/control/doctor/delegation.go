@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/host/dns"
 	"meshnode/store/spec"
 )

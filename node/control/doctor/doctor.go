@@ -10,12 +10,12 @@ import (
 	"sync"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
 	"meshnode/node/cluster/join"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/config"
 	"meshnode/node/control"
-	"meshnode/node/dataplane"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 )

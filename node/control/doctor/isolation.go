@@ -6,14 +6,14 @@ import (
 	"slices"
 	"syscall"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/isolation"
-	"meshnode/node/host/privilege"
+	"meshnode/node/host/processes/privilege"
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/rights"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

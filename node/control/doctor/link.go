@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // checkLink runs all checks between this server and a peer. observed is the IP that the peer was seen at, if it differs from addr.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 )
 
 func TestServerThatAnswersWhereItWasSeen(t *testing.T) {

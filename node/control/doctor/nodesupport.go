@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/appfile"
-	"meshnode/node/text/versions"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/text/versions"
 	"meshnode/store/spec"
 )
 

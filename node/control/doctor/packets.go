@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

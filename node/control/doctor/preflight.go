@@ -4,10 +4,10 @@ import (
 	"context"
 	"strings"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/supervisor"
-	"meshnode/node/supervisor/nodeipc"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
+	"meshnode/node/workers/supervisor/nodeipc"
 )
 
 // handlePreflight checks whether an app could start, and returns one result (api.Look) per server, except unresponsive and outdated ones.

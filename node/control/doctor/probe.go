@@ -13,8 +13,8 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 )
 
 const (

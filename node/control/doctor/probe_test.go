@@ -8,7 +8,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // open opens a server's TCP and UDP peer ports on loopback and returns its connectivity checker.

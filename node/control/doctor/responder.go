@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // handleProbe serves a peer's link test (a Knock request). It dials back to in.Addr, expects UDP probes with the ID in.Sent, sends probes

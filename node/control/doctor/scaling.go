@@ -3,9 +3,9 @@ package doctor
 import (
 	"cmp"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

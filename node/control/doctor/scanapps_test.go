@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
+	"meshnode/node/common/api"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/fsm"

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/proxy"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/control"
-	"meshnode/node/dataplane"
+	"meshnode/node/traffic/dataplane"
 )
 
 // diskTimeout limits file checks, because a network file system may hang.

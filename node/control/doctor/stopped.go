@@ -19,9 +19,9 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/control"
 	"meshnode/node/host/stat"
 )

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster/join"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 )
 
 // offlineFindings runs the checks for a stopped node and returns the findings by subject.

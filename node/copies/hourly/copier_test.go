@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/copies/packs"

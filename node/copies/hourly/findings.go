@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/node/copies"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/bundle"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"meshnode/node/bundle"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/pipe"
 )
 

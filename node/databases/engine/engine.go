@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

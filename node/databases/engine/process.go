@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/host/tool"
+	"meshnode/node/host/processes/tool"
 )
 
 type program struct {

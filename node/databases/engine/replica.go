@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
-	"meshnode/node/api"
-	"meshnode/node/host/procfs"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/store/spec"
 )

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/host/procfs"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/store/spec"
 )

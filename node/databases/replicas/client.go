@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/config/certfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config/certfile"
 )
 
 const (

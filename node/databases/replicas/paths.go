@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

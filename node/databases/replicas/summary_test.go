@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestSummarize(t *testing.T) {

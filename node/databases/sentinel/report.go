@@ -3,7 +3,7 @@ package sentinel
 import (
 	"maps"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // LostFiles is the problem of an instance that runs without its files.

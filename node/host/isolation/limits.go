@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/host/cgroup"
+	"meshnode/node/host/processes/cgroup"
 )
 
 // limitProcesses limits each user to a quarter of the server's processes and threads. It sets RLIMIT_NPROC on parents, the processes that

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/host/cgroup"
+	"meshnode/node/host/processes/cgroup"
 	"meshnode/store/wholefile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/host/tool"
+	"meshnode/node/host/processes/tool"
 )
 
 // RemoveUser ends a user's processes, and removes the account with its home and temporary files. It is only for a user whose other

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/rights"
-	"meshnode/node/host/tool"
 )
 
 // A root node that does not isolate everything still isolates each project whose deploy has found that harmless.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/host/procfs"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/store/tick"
 )
 

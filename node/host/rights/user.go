@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/host/privilege"
+	"meshnode/node/host/processes/privilege"
 )
 
 // User is an identity for file access checks. A nil *User is the node's own user.

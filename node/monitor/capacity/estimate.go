@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func steady(name string, cores float64, use api.UsageStep) Server {

@@ -3,7 +3,7 @@ package capacity
 import (
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // nodeBottleneckShare is the share of a full server's cores at which the meshnode process (usage.Node) is the bottleneck: LimitEntry.

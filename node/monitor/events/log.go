@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/wholefile"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 )
 
 func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {

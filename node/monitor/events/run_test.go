@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/common/api"
 )
 
 func TestRunSavesEventsAndAStopIsRemembered(t *testing.T) {

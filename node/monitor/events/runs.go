@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/cron"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/common/cron"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 )
 
 // stopID returns the event ID for a node process's graceful stop. The event is needed because gossip reports a stop as a failure.

@@ -3,8 +3,8 @@ package events
 import (
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

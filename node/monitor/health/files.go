@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Step is the sampling interval, and the finest resolution.

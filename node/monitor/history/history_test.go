@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func keepAll(string) bool { return true }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func TestHistoryIsKeptForAWeek(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
 )
 
 // markDone may be called more than once.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/findings"
+	"meshnode/node/common/secrets"
 	"meshnode/node/monitor/events"
-	"meshnode/node/secrets"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

@@ -17,9 +17,9 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/common/api"
 	"meshnode/node/monitor/events"
 	"meshnode/store/spec"
 )

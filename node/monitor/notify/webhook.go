@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

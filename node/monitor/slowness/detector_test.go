@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // simulation feeds a detector with steps of five seconds.

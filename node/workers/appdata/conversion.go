@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/common/secrets"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/isolation"
-	"meshnode/node/host/procfs"
-	"meshnode/node/host/tool"
-	"meshnode/node/secrets"
-	"meshnode/node/supervisor"
-	"meshnode/node/text/foldername"
+	"meshnode/node/host/processes/procfs"
+	"meshnode/node/host/processes/tool"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -15,12 +15,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/copies/packs"
 	"meshnode/node/host/pipe"
 	"meshnode/node/host/rights"
-	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

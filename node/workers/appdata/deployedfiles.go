@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 // A kept path may hold files of the release too. They follow the running release, unless the app has changed them. Callers hold mu.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/filewatch"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"meshnode/node/bundle"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/bundle"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

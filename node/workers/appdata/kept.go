@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

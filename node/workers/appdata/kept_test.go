@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const sqliteHeader = "SQLite format 3\x00"

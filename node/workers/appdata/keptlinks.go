@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
-	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -3,7 +3,7 @@ package appdata
 import (
 	"testing"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
-	"meshnode/node/text/foldername"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

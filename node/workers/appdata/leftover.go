@@ -11,11 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api/findings"
+	"meshnode/node/common/api/findings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 // leftoverFolder, in the data folder, preserves app-written files from removed releases, by project and release.

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 // writtenFunc reports whether a file in a release folder was created or changed after the deploy. It ignores sizes, because unpacking

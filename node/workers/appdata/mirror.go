@@ -9,7 +9,7 @@ import (
 
 	"meshnode/node/host/filewatch"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 // A shared file is a symlink from a release folder to its home in the project's shared folder. When an app replaces that link by renaming,

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/supervisor"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/text/foldername"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

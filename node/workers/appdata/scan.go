@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/store/spec"
 )

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/bundle"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/bundle"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

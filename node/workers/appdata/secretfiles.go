@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/common/secrets"
 	"meshnode/node/host/rights"
-	"meshnode/node/secrets"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 // secretFileSeconds is the modification time of each secret file. It tells them from the app's data, until the app changes one.

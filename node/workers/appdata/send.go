@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
-	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
 

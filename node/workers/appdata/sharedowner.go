@@ -12,7 +12,7 @@ import (
 
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

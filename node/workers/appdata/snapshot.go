@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/bundle"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/bundle"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

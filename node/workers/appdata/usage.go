@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

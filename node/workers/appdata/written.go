@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/bundle"
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/bundle/backup"
+	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
-	"meshnode/node/text/foldername"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 )
 
 // Chunks gives access to bundles. A bundle holds a release's files, concatenated and split into content-addressed chunks.

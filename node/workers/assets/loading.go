@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const (

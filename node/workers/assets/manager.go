@@ -13,10 +13,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
 	"meshnode/node/cluster"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

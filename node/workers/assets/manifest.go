@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/dataplane/files"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/traffic/dataplane/files"
 	"meshnode/store/spec"
 )
 

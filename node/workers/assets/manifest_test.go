@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

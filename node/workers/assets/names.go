@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"meshnode/node/dataplane/files"
-	"meshnode/node/secrets/secretfile"
+	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/traffic/dataplane/files"
 )
 
 // cutImmutableFolder returns the prefix of url that ends with a framework's folder for immutable files, if there is one.

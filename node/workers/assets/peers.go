@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/bundle"
-	"meshnode/node/dataplane/files"
+	"meshnode/node/common/bundle"
+	"meshnode/node/traffic/dataplane/files"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle/trial"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/sitecheck"
 )
 
 func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.FilesTrial) (api.TrialResult, error) {
@@ -14,7 +14,7 @@ func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.
 	if err != nil {
 		return api.TrialResult{}, api.Errorf(api.CodeFailed, "deploy again", "the site's files cannot be read: %v", err)
 	}
-	return trial.TryFiles(request, b.index.Files, b.newFileReader(ctx))
+	return sitecheck.TryFiles(request, b.index.Files, b.newFileReader(ctx))
 }
 
 func (mgr *Manager) handleFindFiles(ctx context.Context, _ api.Request, query api.FilesQuery) ([]string, error) {

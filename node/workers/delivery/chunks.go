@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/appdata"
 )
 

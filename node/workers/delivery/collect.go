@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/isolation"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"

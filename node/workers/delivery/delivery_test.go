@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
 	"meshnode/node/cluster"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

@@ -8,11 +8,11 @@ import (
 	"runtime"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

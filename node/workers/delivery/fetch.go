@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 )
 
 const (

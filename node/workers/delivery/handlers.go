@@ -11,8 +11,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

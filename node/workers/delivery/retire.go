@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/bundle"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

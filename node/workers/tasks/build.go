@@ -18,16 +18,16 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/host/priority"
-	"meshnode/node/host/procfs"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/secrets"
+	"meshnode/node/common/text/shellline"
+	"meshnode/node/host/processes/priority"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/rights"
-	"meshnode/node/secrets"
-	"meshnode/node/supervisor"
-	"meshnode/node/text/shellline"
 	"meshnode/node/workers"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

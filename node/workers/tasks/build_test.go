@@ -15,10 +15,10 @@ import (
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
-	"meshnode/node/text/versions"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/versions"
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
 )

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/host/priority"
-	"meshnode/node/supervisor"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/priority"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 

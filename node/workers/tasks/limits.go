@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/node/host/cgroup"
-	"meshnode/node/host/procfs"
+	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/host/processes/procfs"
 	"meshnode/node/workers/delivery"
 )
 

@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"slices"
 
-	"meshnode/node/api"
-	"meshnode/node/text/foldername"
-	"meshnode/node/text/versions"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/foldername"
+	"meshnode/node/common/text/versions"
 )
 
 type pkgManager struct {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/text/versions"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/versions"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
 )

@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/api"
-	"meshnode/node/host/procfs"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/procfs"
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/rights"
-	"meshnode/node/host/tool"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/supervisor"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"crypto/rand"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/host/cgroup"
+	"meshnode/node/common/api"
+	"meshnode/node/host/processes/cgroup"
 	"meshnode/node/workers"
 	"meshnode/store/spec"
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
 	"meshnode/node/workers/delivery"

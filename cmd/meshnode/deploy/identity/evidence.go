@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/text/foldername"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/text/foldername"
 	"meshnode/store/spec"
 )
 

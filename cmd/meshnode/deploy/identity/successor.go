@@ -3,7 +3,7 @@ package identity
 import (
 	"context"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

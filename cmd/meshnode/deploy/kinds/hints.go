@@ -4,7 +4,7 @@ import (
 	"regexp"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/text/hints"
+	"meshnode/node/common/text/hints"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 )
 
 var migrationRE = regexp.MustCompile(`(?i)migrat|\bseed|\bdb[: ]`)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/text/shellline"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/text/shellline"
 )
 
 // PM2Start is a command of PM2 that starts one script or app file.

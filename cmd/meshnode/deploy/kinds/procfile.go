@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 )
 
 // Process is a line of a Procfile.

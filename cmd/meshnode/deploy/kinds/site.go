@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/bundle/trial"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle/sitecheck"
 	"meshnode/store/spec"
 )
 
@@ -37,7 +37,7 @@ func DetectForAppFile(dir string) (Recipe, error) {
 	} else if r.Root == "" {
 		return r, nil
 	}
-	result, err := trial.TryFolder(dir,
+	result, err := sitecheck.TryFolder(dir,
 		api.FilesTrial{Root: r.Root, IsBuilt: project.HasBuildScript(dir), Base: r.Base, Fallback: r.Fallback})
 	if err == nil && len(result.Faults) > 0 && result.Faults[0].IsPrivateFile() {
 		err = fmt.Errorf("%s, which a static site would publish", result.Faults[0])

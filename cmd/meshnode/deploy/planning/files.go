@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

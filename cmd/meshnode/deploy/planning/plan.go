@@ -3,7 +3,7 @@ package planning
 import (
 	"slices"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

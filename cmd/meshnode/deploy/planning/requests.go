@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/reconcile"
+	"meshnode/node/common/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/appfile"
-	"meshnode/node/evidence"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/appfile"
-	"meshnode/node/evidence"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/text/versions"
 	"meshnode/node/host/stat"
-	"meshnode/node/text/versions"
 	"meshnode/store/spec"
 )
 

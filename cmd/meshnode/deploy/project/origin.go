@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

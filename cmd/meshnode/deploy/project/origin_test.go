@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

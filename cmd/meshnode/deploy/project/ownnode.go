@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
-	"meshnode/node/bundle"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

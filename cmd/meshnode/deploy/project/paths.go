@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
-	"meshnode/node/bundle"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/text/plaintext"
 	"meshnode/node/host/stat"
-	"meshnode/node/text/plaintext"
 	"meshnode/store/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

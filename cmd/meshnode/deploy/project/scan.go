@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/appfile"
-	"meshnode/node/bundle"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

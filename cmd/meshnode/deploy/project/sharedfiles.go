@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/bundle/backup"
+	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/store/spec"
 )

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/appfile"
-	"meshnode/node/bundle"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/text/plaintext"
+	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/stat"
-	"meshnode/node/host/tool"
-	"meshnode/node/text/plaintext"
 	"meshnode/store/spec"
 )
 

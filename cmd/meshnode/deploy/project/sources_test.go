@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/bundle"
+	"meshnode/node/common/bundle"
 )
 
 func TestIgnoreLinesOfAServerBuild(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

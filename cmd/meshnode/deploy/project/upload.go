@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 )
 
 const chunkCacheTTL = 30 * 24 * time.Hour

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 )
 
 func socketClient(t *testing.T, routes ...api.Route) *api.Client {

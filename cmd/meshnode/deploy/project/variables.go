@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/appfile"
-	"meshnode/node/secrets"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/secrets"
 	"meshnode/store/spec"
 )
 

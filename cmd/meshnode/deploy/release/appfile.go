@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/identity"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

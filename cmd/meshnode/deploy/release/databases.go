@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

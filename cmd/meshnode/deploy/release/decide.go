@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Values of -build-on.

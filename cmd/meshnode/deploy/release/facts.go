@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/text/shellline"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/text/shellline"
 	"meshnode/store/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"meshnode/node/api"
-	"meshnode/node/api/apitest"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/apitest"
 )
 
 func newTestDraft(t *testing.T) (*draft, *bytes.Buffer) {

@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/secrets/secretfile"
 	"meshnode/node/host/stat"
-	"meshnode/node/secrets/secretfile"
 	"meshnode/store/spec"
 )
 

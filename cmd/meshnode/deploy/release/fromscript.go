@@ -13,9 +13,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

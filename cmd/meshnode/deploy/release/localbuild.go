@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/host/tool"
-	"meshnode/node/secrets"
-	"meshnode/node/text/shellline"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/secrets"
+	"meshnode/node/common/text/shellline"
+	"meshnode/node/host/processes/tool"
 )
 
 func (b *builder) runLocalBuild(ctx context.Context) error {

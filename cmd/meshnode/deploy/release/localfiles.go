@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/api/feature"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/secrets"
 	"meshnode/node/host/stat"
-	"meshnode/node/secrets"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/kinds"
-	"meshnode/node/appfile"
+	"meshnode/node/common/appfile"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
-	"meshnode/node/host/tool"
-	"meshnode/node/text/versions"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/text/versions"
+	"meshnode/node/host/processes/tool"
 	"meshnode/store/spec"
 )
 

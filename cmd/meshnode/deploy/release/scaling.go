@@ -6,8 +6,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/evidence"
+	"meshnode/node/common/api"
+	"meshnode/node/common/evidence"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/api"
-	"meshnode/node/bundle"
+	"meshnode/node/common/api"
+	"meshnode/node/common/bundle"
 	"meshnode/store/spec"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/secrets"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/secrets"
 	"meshnode/store/spec"
 )
 

@@ -13,11 +13,11 @@ import (
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/api"
-	"meshnode/node/appfile"
-	"meshnode/node/bundle"
-	"meshnode/node/bundle/trial"
-	"meshnode/node/text/hints"
+	"meshnode/node/common/api"
+	"meshnode/node/common/appfile"
+	"meshnode/node/common/bundle"
+	"meshnode/node/common/bundle/sitecheck"
+	"meshnode/node/common/text/hints"
 	"meshnode/store/spec"
 )
 
@@ -47,7 +47,7 @@ func (b *builder) tryStaticSite(ctx context.Context, apps []spec.App) error {
 		b.setBasePath(app, cmp.Or(findBasePath(old.Web), request.Base))
 		return nil
 	default:
-		result, err = trial.TryFolder(b.folder.Root, request)
+		result, err = sitecheck.TryFolder(b.folder.Root, request)
 	}
 	if err == nil {
 		err = b.judgeFiles(ctx, *app, result.Faults)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Results of a change, as -json shows them.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func newTestSource(t *testing.T, routes ...api.Route) *Source {

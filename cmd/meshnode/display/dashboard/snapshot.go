@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // RefreshInterval is how often a view takes a new snapshot.

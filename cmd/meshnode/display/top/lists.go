@@ -9,7 +9,7 @@ import (
 	"meshnode/cmd/meshnode/display/dashboard"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // minEventLines is how many lines the other lists leave for events.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 func newAppView() *View {

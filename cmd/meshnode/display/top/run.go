@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/dashboard"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // Terminal is a terminal in raw mode.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const hostileText = "\x1b]0;title\a\x1b[2J\r\n日本語のエラー"

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 // AgentCommand is the hidden command that starts the agent, which runs setup calls over SSH for a client of the same version.

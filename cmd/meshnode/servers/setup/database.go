@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"

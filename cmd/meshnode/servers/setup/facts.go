@@ -16,8 +16,8 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"

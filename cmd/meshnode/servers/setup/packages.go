@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/versions"
 	"meshnode/node/host/stat"
-	"meshnode/node/text/versions"
 )
 
 // aptLockTimeout allows for the automatic updates after a first boot, which hold the package manager's lock.

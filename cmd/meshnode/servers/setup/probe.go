@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 )
 
 const probeTimeout = 3 * time.Second

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
+	"meshnode/node/common/text/redisinfo"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
-	"meshnode/node/text/redisinfo"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"meshnode/node/api"
+	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"
 )

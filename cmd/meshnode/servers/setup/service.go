@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/api"
-	"meshnode/node/config"
+	"meshnode/node/common/api"
+	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
 	"meshnode/store/wholefile"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 	"meshnode/store/wholefile"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/config"
+	"meshnode/node/common/config"
 )
 
 // ReadConfig reads the node's flags and variables from the systemd unit that "meshnode startup" wrote. flags is nil
