@@ -2,7 +2,7 @@
 //
 // It is pure: no I/O, no clock, no goroutines. Time and entropy come in with every call, so that a simulator and a test drive
 // exactly the code that serves. It opens nothing, sends nothing and knows neither gossip nor processes: package node tells it
-// which workers are ready and what the peers report, package balancer/proxy carries its decisions out.
+// which workers are ready and what the peers report, package balancer/tcp carries its decisions out.
 //
 // Choosing and claiming are one call. A claim is given back exactly once through PickResult.Done; Counts proves it.
 //

@@ -8,7 +8,7 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api/feature"
 	"meshnode/node/traffic/visitors"
 )
@@ -25,12 +25,12 @@ func (n *Node) openGossip(ctx context.Context) error {
 			Zone: n.s.Zone, Weight: n.s.Weight,
 			Tags: n.s.Tags, Cores: n.cores, NoWorkers: n.s.NoWorkers, StartedAt: n.joiner.Started, Level: int(feature.Current),
 			PublicIPs: visitors.FindPublicIPs(n.s.AppBind)},
-		GossipListener: n.cluster.Mux.Listen(mux.Gossip), LoadListener: n.cluster.Mux.Listen(mux.Load),
+		GossipListener: n.cluster.Mux.Listen(peerport.Gossip), LoadListener: n.cluster.Mux.Listen(peerport.Load),
 		DialGossip: func(ctx context.Context, addr string) (net.Conn, error) {
-			return n.cluster.Mux.Dial(ctx, mux.Gossip, addr)
+			return n.cluster.Mux.Dial(ctx, peerport.Gossip, addr)
 		},
 		DialLoad: func(ctx context.Context, addr string) (net.Conn, error) {
-			return n.cluster.Mux.Dial(ctx, mux.Load, addr)
+			return n.cluster.Mux.Dial(ctx, peerport.Load, addr)
 		},
 		OnLoad: n.onLoad, OnLink: n.onLink, OnReachable: n.onReachable,
 		OnDistance: n.plane.Balancer.SetDistance, OnUnfollow: n.plane.Loads.Unfollow, SampleSize: n.s.SampleSize,

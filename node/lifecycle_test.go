@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
@@ -47,7 +47,7 @@ func TestFirstReasonToEndCounts(t *testing.T) {
 }
 
 func TestFounderKeepsItsKeyOutOfLogs(t *testing.T) {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

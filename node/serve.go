@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
 	"meshnode/node/control/doctor"
@@ -20,15 +20,15 @@ import (
 func (n *Node) openPeers(ctx context.Context) error {
 	n.closeLater("forwards", n.joiner.Forwards.Close)
 	n.life.wg.Go(func() { _ = n.plane.Proxy.ServeForwards(n.joiner.Forwards) })
-	datagrams := n.cluster.Mux.Listen(mux.Datagram)
+	datagrams := n.cluster.Mux.Listen(peerport.Datagram)
 	n.closeLater("peers' datagrams", datagrams.Close)
 	n.life.wg.Go(func() { _ = n.plane.Datagrams.ServePeers(datagrams) })
 	if n.joiner.Keys != nil { // without a key there is none to be given
-		admissions := n.cluster.Mux.Listen(mux.Admit)
+		admissions := n.cluster.Mux.Listen(peerport.Admit)
 		n.closeLater("admissions", admissions.Close)
 		n.life.wg.Go(func() { n.joiner.Admissions.Serve(ctx, admissions) })
 	}
-	n.serveAPI(ctx, "peer api", n.cluster.Mux.Listen(mux.API), n.peerRoutes(), api.Access{Caller: n.callerVia(api.ViaPeer)})
+	n.serveAPI(ctx, "peer api", n.cluster.Mux.Listen(peerport.API), n.peerRoutes(), api.Access{Caller: n.callerVia(api.ViaPeer)})
 	n.closeLater("peer clients", n.cluster.Close)
 	return nil
 }
@@ -41,7 +41,7 @@ func (n *Node) openOperators(ctx context.Context) error {
 	if n.joiner.Keys != nil {
 		remote := access
 		remote.Caller = n.callerVia(api.ViaRemote)
-		n.serveAPI(ctx, "operators", n.cluster.Mux.Listen(mux.Operator), n.operatorRoutes(), remote)
+		n.serveAPI(ctx, "operators", n.cluster.Mux.Listen(peerport.Operator), n.operatorRoutes(), remote)
 	}
 	l, err := listenControl(n.dir.Path(config.SocketName))
 	if err != nil {
@@ -83,7 +83,7 @@ func (n *Node) serveAPI(ctx context.Context, what string, l net.Listener, routes
 // callerVia tells who is at the other end of a stream of the peer port.
 func (n *Node) callerVia(via string) func(net.Conn) api.Caller {
 	return func(c net.Conn) api.Caller {
-		who, ok := mux.PeerOf(c)
+		who, ok := peerport.PeerOf(c)
 		if !ok {
 			return api.Caller{UID: -1}
 		}

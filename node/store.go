@@ -11,7 +11,7 @@ import (
 
 	"meshnode/node/host/dns"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/cluster/leader"
 	"meshnode/node/common/api"
@@ -43,14 +43,14 @@ func (n *Node) openStore(context.Context) error {
 		Logger: n.log, Metrics: n.tele.Metrics})
 	n.certs = certs.New(certs.Options{Cluster: n.cluster, Keys: n.joiner.Keys, Environ: supervisor.Foreign(), FindAddresses: dns.FindAll,
 		Logger: n.log})
-	raft := &guardedListener{Listener: n.cluster.Mux.Listen(mux.Raft), allow: func(peer mux.Identity) bool {
+	raft := &guardedListener{Listener: n.cluster.Mux.Listen(peerport.Raft), allow: func(peer peerport.Identity) bool {
 		return n.isRaftPeerAllowed(peer.ID)
 	}, ready: make(chan struct{})}
 	st, err := store.Open(store.Options{ID: n.cluster.ID, Addr: n.joiner.Addr, Dir: n.dir.Path("raft"), Listener: raft,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return n.cluster.Mux.Dial(ctx, mux.Raft, addr)
+			return n.cluster.Mux.Dial(ctx, peerport.Raft, addr)
 		},
-		PeerOf: func(c net.Conn) string { peer, _ := mux.PeerOf(c); return peer.ID }, May: n.isRaftPeerAllowed,
+		PeerOf: func(c net.Conn) string { peer, _ := peerport.PeerOf(c); return peer.ID }, May: n.isRaftPeerAllowed,
 		AddrOf: n.cluster.MemberAddr, Found: newClusterID, FirstSettings: n.initialSettings(),
 		LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks(), []store.LeaderTask{n.runBackups}),
 		Logger:      n.log, Metrics: n.tele.Metrics, OnHeartbeatPause: n.tele.DiscountHeartbeatPause})
@@ -97,7 +97,7 @@ func (n *Node) isRaftPeerAllowed(id string) bool {
 
 type guardedListener struct {
 	net.Listener
-	allow func(mux.Identity) bool
+	allow func(peerport.Identity) bool
 	ready chan struct{} // closed once allow is safe to call
 	once  sync.Once
 }
@@ -118,7 +118,7 @@ func (g *guardedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if peer, ok := mux.PeerOf(c); ok && g.allow(peer) {
+		if peer, ok := peerport.PeerOf(c); ok && g.allow(peer) {
 			return c, nil
 		}
 		c.Close()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
@@ -66,12 +66,12 @@ func TestWhoMaySpeakRaft(t *testing.T) {
 
 // Raft streams are accepted or refused by the identity in the peer's certificate.
 func TestRaftStreamsAreTheCertificates(t *testing.T) {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	open := func(name string) *mux.Mux {
-		m, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: &key, Self: mux.Identity{ID: name + "-1", Name: name, Role: mux.RoleServer}})
+	open := func(name string) *peerport.Mux {
+		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: &key, Self: peerport.Identity{ID: name + "-1", Name: name, Role: peerport.RoleServer}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,13 +79,13 @@ func TestRaftStreamsAreTheCertificates(t *testing.T) {
 		return m
 	}
 	seed := open("seed")
-	g := &guardedListener{Listener: seed.Listen(mux.Raft), ready: make(chan struct{}), allow: func(peer mux.Identity) bool {
+	g := &guardedListener{Listener: seed.Listen(peerport.Raft), ready: make(chan struct{}), allow: func(peer peerport.Identity) bool {
 		return peer.ID == "peer-1"
 	}}
 	defer g.Close()
 	g.markReady()
-	for _, from := range []*mux.Mux{open("stranger"), open("peer")} {
-		c, err := from.Dial(t.Context(), mux.Raft, seed.Addr().String())
+	for _, from := range []*peerport.Mux{open("stranger"), open("peer")} {
+		c, err := from.Dial(t.Context(), peerport.Raft, seed.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestRaftStreamsAreTheCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if peer, _ := mux.PeerOf(c); peer.ID != "peer-1" {
+	if peer, _ := peerport.PeerOf(c); peer.ID != "peer-1" {
 		t.Errorf("the stream of %s was let in", peer.ID)
 	}
 }

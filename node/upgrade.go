@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
@@ -80,7 +80,7 @@ const peerPortDrainLimit = time.Second
 func (n *Node) drainPeerPort() {
 	ctx, cancel := context.WithTimeout(context.Background(), peerPortDrainLimit)
 	defer cancel()
-	n.cluster.Mux.Drain(ctx, mux.Forward)
+	n.cluster.Mux.Drain(ctx, peerport.Forward)
 }
 
 func endSessions(servers []*api.Server) {

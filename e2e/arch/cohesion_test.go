@@ -115,7 +115,7 @@ func sharedNames(a, b part) int {
 // Two real packages pass the rule. In one folder they must fail it, and the rule must separate them again.
 func TestTwoPackagesInOneAreFound(t *testing.T) {
 	tree := open(t)
-	one, other := partsOf(tree, "balancer/proxy/relay"), partsOf(tree, "node/traffic/dataplane/certs")
+	one, other := partsOf(tree, "balancer/relay"), partsOf(tree, "node/traffic/dataplane/certs")
 	inner, _, found := separatePart(slices.Concat(one, other))
 	if !found {
 		t.Fatal("the relay and the certificates pass as one responsibility")

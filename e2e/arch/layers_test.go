@@ -33,7 +33,7 @@ var layers = [][]component{
 
 // upwardTestImports are what the tests of a package may import from a higher layer.
 var upwardTestImports = map[string]string{
-	"balancer/proxy": "node/workers/supervisor/nodeipc", // a real Node.js worker
+	"balancer/tcp": "node/workers/supervisor/nodeipc", // a real Node.js worker
 }
 
 // findComponent returns the layer of a package and the index of its component there, or -1 twice.

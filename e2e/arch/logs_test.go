@@ -17,7 +17,7 @@ var logMethods = map[string]int{"Trace": 0, "Debug": 0, "Info": 0, "Warn": 0, "E
 
 // logWrappers pass on a message they are given: the calls of the wrappers are checked in their place.
 var logWrappers = map[string]string{
-	"balancer/proxy/loglimit.go: warn": "lets one line a second through",
+	"balancer/tcp/loglimit.go: warn": "lets one line a second through",
 }
 
 func checkLogs(tree *sourceTree) []string {

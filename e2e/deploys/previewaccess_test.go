@@ -15,7 +15,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
@@ -34,7 +34,7 @@ func newRawClient(t *testing.T, ci pipeline) rawClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pass, err := mux.ParsePass(text)
+	pass, err := peerport.ParsePass(text)
 	if err != nil {
 		t.Fatal(err)
 	}

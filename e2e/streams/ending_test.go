@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/balancer/proxy/web/http2/wstest"
+	"meshnode/balancer/web/http2/wstest"
 	"meshnode/e2e/crowd"
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"

@@ -13,7 +13,7 @@ import (
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
@@ -30,7 +30,7 @@ func TestProjectsStayApart(t *testing.T) {
 	if testing.Short() {
 		sequences = 100
 	}
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
@@ -41,7 +41,7 @@ func (v *View) Client(m mesh.Member) *api.Client {
 
 // ClientAt returns a new API client for a peer address. The caller must close it.
 func (v *View) ClientAt(addr string) *api.Client {
-	return api.NewClient(func(ctx context.Context) (net.Conn, error) { return v.Mux.Dial(ctx, mux.API, addr) })
+	return api.NewClient(func(ctx context.Context) (net.Conn, error) { return v.Mux.Dial(ctx, peerport.API, addr) })
 }
 
 func (c *clientPool) closeClient(name string) {

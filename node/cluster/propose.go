@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
@@ -77,7 +77,7 @@ func (v *View) proposeOnce(ctx context.Context, c fsm.Command) (uint64, error) {
 	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, leaderDialTimeout)
 		defer cancel()
-		c, err := v.Mux.Dial(ctx, mux.API, notLeader.Addr)
+		c, err := v.Mux.Dial(ctx, peerport.API, notLeader.Addr)
 		reached = reached || err == nil
 		return c, err
 	})

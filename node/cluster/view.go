@@ -8,19 +8,19 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/store"
 	"meshnode/store/spec"
 )
 
 // View is the cluster as this server sees it.
 type View struct {
-	Node    string       // Node is this server's name.
-	ID      string       // ID is this server's unique ID.
-	Version string       // Version is this server's meshnode version.
-	Mux     *mux.Mux     // Mux multiplexes all streams between servers over one port.
-	Store   *store.Store // Store holds the replicated configuration; nil until opened.
-	Gossip  *mesh.Mesh   // Gossip is nil until gossip has started.
+	Node    string        // Node is this server's name.
+	ID      string        // ID is this server's unique ID.
+	Version string        // Version is this server's meshnode version.
+	Mux     *peerport.Mux // Mux multiplexes all streams between servers over one port.
+	Store   *store.Store  // Store holds the replicated configuration; nil until opened.
+	Gossip  *mesh.Mesh    // Gossip is nil until gossip has started.
 	Logger  hclog.Logger
 	// Draining is set when shutdown begins. The server then starts no new work, including leader work.
 	Draining atomic.Bool

@@ -14,7 +14,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/meshtest"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/feature"
@@ -41,7 +41,7 @@ func withServer(t *testing.T, test func(t *testing.T, f fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := newSoloBase(t)
-		key, err := mux.NewKey()
+		key, err := peerport.NewKey()
 		must(t, err)
 		b.keys = join.NewKeyring(key)
 		b.opts = Options{Joiner: &join.Joiner{Self: join.Self{Started: time.Now()}},

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/common/api"
 	"meshnode/node/common/bundle/backup"
@@ -20,17 +20,17 @@ import (
 // withPeer returns a server without a configuration. Its only peer, h1, serves these routes on loopback.
 func withPeer(t *testing.T, routes ...api.Route) base {
 	t.Helper()
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	must(t, err)
-	open := func(name string) *mux.Mux {
-		port, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: &key,
-			Self: mux.Identity{ID: name + "-2", Name: name, Role: mux.RoleServer}})
+	open := func(name string) *peerport.Mux {
+		port, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: &key,
+			Self: peerport.Identity{ID: name + "-2", Name: name, Role: peerport.RoleServer}})
 		must(t, err)
 		t.Cleanup(func() { _ = port.Close() })
 		return port
 	}
 	port, peer := open("h1"), member("h1", mesh.Alive)
-	server, l := api.NewServer(api.Options{Routes: routes}), port.Listen(mux.API)
+	server, l := api.NewServer(api.Options{Routes: routes}), port.Listen(peerport.API)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) })
 	view := &cluster.View{Node: "h2", ID: "h2-2", Mux: open("h2")}

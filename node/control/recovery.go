@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/common/api"
 	"meshnode/store"
@@ -68,11 +68,11 @@ func (c *recoveryController) askServers(ctx context.Context) []asked {
 func (c *recoveryController) askServer(ctx context.Context, id, addr string) (*api.ServerState, bool) {
 	var itself atomic.Bool
 	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
-		conn, err := c.cluster.Mux.Dial(ctx, mux.API, addr)
+		conn, err := c.cluster.Mux.Dial(ctx, peerport.API, addr)
 		if err != nil {
 			return nil, err
 		}
-		who, _ := mux.PeerOf(conn)
+		who, _ := peerport.PeerOf(conn)
 		itself.Store(who.ID == id)
 		return conn, nil
 	})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
@@ -51,7 +51,7 @@ func TestSecretThatCannotBeOpened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &localController{base: newSoloBase(t)}
 		keys := func() *join.Keyring {
-			k, err := mux.NewKey()
+			k, err := peerport.NewKey()
 			if err != nil {
 				t.Fatal(err)
 			}

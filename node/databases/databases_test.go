@@ -4,13 +4,13 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/store/spec"
 )
 
 func TestWhoGetsTheURL(t *testing.T) {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

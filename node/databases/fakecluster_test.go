@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/store/fsm"
@@ -41,7 +41,7 @@ func must(t *testing.T, err error) {
 }
 
 func newKeys(t *testing.T) *join.Keyring {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	must(t, err)
 	return join.NewKeyring(key)
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/balancer/proxy/sockdiag"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/balancer/proxy/sockdiag"
 	"meshnode/balancer/stats"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/balancer/proxy/sockdiag"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 )

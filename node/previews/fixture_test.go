@@ -9,7 +9,7 @@ import (
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/feature"
@@ -26,7 +26,7 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	must(t, err)
 	counters, err := metrics.New(&metrics.Config{}, &metrics.BlackholeSink{})
 	must(t, err)

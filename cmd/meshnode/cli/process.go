@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 
 	"golang.org/x/term"
 )
@@ -51,7 +51,7 @@ func terminalSize(f *os.File) (width, height int, ok bool) {
 }
 
 func newClusterKey() (string, error) {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		return "", fmt.Errorf("make a cluster key: %w", err)
 	}

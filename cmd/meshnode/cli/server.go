@@ -19,7 +19,7 @@ import (
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
@@ -121,7 +121,7 @@ func (f *serverFlags) readKey(c *console) error {
 	}
 	text, err := readCertFile(c.path(f.keyFile))
 	if f.Key = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil {
-		_, err = mux.ParseKey(f.Key)
+		_, err = peerport.ParseKey(f.Key)
 	}
 	if err != nil {
 		return fmt.Errorf("-key-file: %w", err)

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 )
 
 // Certificate describes an operator's client certificate.
@@ -19,7 +19,7 @@ type Certificate struct {
 
 // ReadCertificate parses an operator's certificate and private key, together called a pass in package mux. It does not check the expiry.
 func ReadCertificate(certAndKey []byte) (Certificate, error) {
-	cert, err := mux.ParsePass(certAndKey)
+	cert, err := peerport.ParsePass(certAndKey)
 	if err != nil {
 		return Certificate{}, err
 	}
@@ -28,7 +28,7 @@ func ReadCertificate(certAndKey []byte) (Certificate, error) {
 
 // DialWithCertificate returns a Dialer for addr ("host:port"). It fails if the operator certificate is invalid or has expired.
 func DialWithCertificate(certAndKey []byte, addr string) (Dialer, error) {
-	cert, err := mux.ParsePass(certAndKey)
+	cert, err := peerport.ParsePass(certAndKey)
 	switch {
 	case err != nil:
 		return nil, err
@@ -39,7 +39,7 @@ func DialWithCertificate(certAndKey []byte, addr string) (Dialer, error) {
 	}
 	return func(ctx context.Context) (net.Conn, error) {
 		c, err := cert.Dial(ctx, addr)
-		if errors.Is(err, mux.ErrWrongKey) {
+		if errors.Is(err, peerport.ErrWrongKey) {
 			return nil, fmt.Errorf("the certificate of %s is from another cluster, or older than the cluster key; "+
 				"have another made there: meshnode operator create %s", cert.Name, cert.Name)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
@@ -28,7 +28,7 @@ func (c *Cluster) isInContext(s *server) bool {
 }
 
 func isFormerMember(s *server, members []*server) bool {
-	key, err := mux.ParseKey(s.Key)
+	key, err := peerport.ParseKey(s.Key)
 	if err != nil {
 		return false
 	}

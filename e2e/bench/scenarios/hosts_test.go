@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
@@ -148,7 +148,7 @@ func (s *hostsSite) growTo(count int) {
 
 // makeCertificates returns secrets in the form of node/traffic/dataplane/certs. A leaf has about 900 bytes, as one with timestamps of CT logs has.
 func (s *hostsSite) makeCertificates(hosts []string) map[string]spec.Secret {
-	clusterKey, err := mux.ParseKey(s.lab.Key)
+	clusterKey, err := peerport.ParseKey(s.lab.Key)
 	s.check(err)
 	keys, secrets := join.NewKeyring(clusterKey), make(map[string]spec.Secret)
 	seal := func(name, text string) {

@@ -17,26 +17,26 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
 // impostor plays a peer, from the client's place, with a certificate that the cluster key has signed.
 type impostor struct {
 	l    *lab.Lab
-	mux  *mux.Mux
+	mux  *peerport.Mux
 	raft *raft.NetworkTransport
 	shut chan struct{}
 }
 
 // play returns somebody who has the key and says that he is who.
-func play(t *testing.T, l *lab.Lab, who mux.Identity) *impostor {
+func play(t *testing.T, l *lab.Lab, who peerport.Identity) *impostor {
 	t.Helper()
-	key, err := mux.ParseKey(l.Key)
+	key, err := peerport.ParseKey(l.Key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: &key, Self: who})
+	m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: &key, Self: who})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func play(t *testing.T, l *lab.Lab, who mux.Identity) *impostor {
 	return i
 }
 
-func (i *impostor) open(p mux.Protocol, addr string) (c net.Conn, err error) {
+func (i *impostor) open(p peerport.Protocol, addr string) (c net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	err = i.l.Inside(func() (err error) {
@@ -61,7 +61,7 @@ func (i *impostor) open(p mux.Protocol, addr string) (c net.Conn, err error) {
 
 // Dial implements raft.StreamLayer.
 func (i *impostor) Dial(addr raft.ServerAddress, _ time.Duration) (net.Conn, error) {
-	return i.open(mux.Raft, string(addr))
+	return i.open(peerport.Raft, string(addr))
 }
 
 // Accept implements net.Listener.
@@ -93,7 +93,7 @@ func (i *impostor) servers(t *testing.T, nodes []*lab.Node) []api.ServerState {
 	t.Helper()
 	var out []api.ServerState
 	for _, n := range nodes {
-		s, err := api.Ask(t.Context(), api.NewClient(func(context.Context) (net.Conn, error) { return i.open(mux.API, n.IP+":7946") }),
+		s, err := api.Ask(t.Context(), api.NewClient(func(context.Context) (net.Conn, error) { return i.open(peerport.API, n.IP+":7946") }),
 			api.OpLocalStatus, api.Scope{})
 		if err != nil {
 			t.Fatal(err)
@@ -138,7 +138,7 @@ func TestHostileRaft(t *testing.T) {
 	for i, n := range nodes {
 		ids[i] = idOf(t, n)
 	}
-	member := play(t, l, mux.Identity{ID: idOf(t, others[0]), Name: others[0].Name, Role: mux.RoleServer})
+	member := play(t, l, peerport.Identity{ID: idOf(t, others[0]), Name: others[0].Name, Role: peerport.RoleServer})
 	before, states := state(t, nodes), member.servers(t, nodes)
 
 	asked, refused := 0, 0
@@ -154,11 +154,11 @@ func TestHostileRaft(t *testing.T) {
 	}
 	noise(t, l, nodes) // among it streams for raft without a certificate
 	for _, to := range nodes {
-		for _, role := range []string{mux.RoleAdmin, mux.RoleViewer, "worker"} {
-			try("a certificate of another role", play(t, l, mux.Identity{ID: ids[0], Name: "h1", Role: role}), to, ids[0])
+		for _, role := range []string{peerport.RoleAdmin, peerport.RoleViewer, "worker"} {
+			try("a certificate of another role", play(t, l, peerport.Identity{ID: ids[0], Name: "h1", Role: role}), to, ids[0])
 		}
-		try("no member", play(t, l, mux.Identity{ID: "x-1", Name: "x", Role: mux.RoleServer}), to, "x-1")
-		try("one that was expelled", play(t, l, mux.Identity{ID: expelled, Name: "h4", Role: mux.RoleServer}), to, expelled)
+		try("no member", play(t, l, peerport.Identity{ID: "x-1", Name: "x", Role: peerport.RoleServer}), to, "x-1")
+		try("one that was expelled", play(t, l, peerport.Identity{ID: expelled, Name: "h4", Role: peerport.RoleServer}), to, expelled)
 	}
 	outside := asked
 	verdict := func() string {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/balancer/proxy/web/http2/wstest"
+	"meshnode/balancer/web/http2/wstest"
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/common/api"
@@ -23,7 +23,7 @@ import (
 )
 
 // newServer opens a server that founds a cluster, with its peer port on loopback. A nil key makes it insecure.
-func newServer(t *testing.T, name string, key *mux.Key) *Joiner {
+func newServer(t *testing.T, name string, key *peerport.Key) *Joiner {
 	t.Helper()
 	s := config.Settings{Node: name, Bind: "127.0.0.1:0", Insecure: key == nil}
 	if key != nil {
@@ -38,7 +38,7 @@ func newServer(t *testing.T, name string, key *mux.Key) *Joiner {
 }
 
 // newSeed starts the leader of a one-server cluster, which accepts admission requests from servers without the key.
-func newSeed(t *testing.T, key *mux.Key) *Joiner {
+func newSeed(t *testing.T, key *peerport.Key) *Joiner {
 	t.Helper()
 	j := newServer(t, "seed", key)
 	st, err := clustertest.Open(t.Context(), j.dir.Path("raft"), j.ID)
@@ -46,7 +46,7 @@ func newSeed(t *testing.T, key *mux.Key) *Joiner {
 		t.Fatal(err)
 	}
 	j.Cluster.Store = st
-	l := j.Cluster.Mux.Listen(mux.Admit)
+	l := j.Cluster.Mux.Listen(peerport.Admit)
 	var wait sync.WaitGroup
 	wait.Go(func() { j.Admissions.Serve(t.Context(), l) })
 	t.Cleanup(func() {
@@ -66,9 +66,9 @@ func newKeyless(t *testing.T, s config.Settings, out io.Writer) *Joiner {
 		opts: Options{Settings: s, Out: out, OnWait: func() error { return nil }}}
 }
 
-func testKey(t *testing.T) *mux.Key {
+func testKey(t *testing.T) *peerport.Key {
 	t.Helper()
-	k, err := mux.NewKey()
+	k, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func testKey(t *testing.T) *mux.Key {
 
 // startNewcomer requests admission at addr in the background. It returns the newcomer's data folder, the admission codes that it prints,
 // and a function that waits for the result.
-func startNewcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string, result func() (*mux.Key, error)) {
+func startNewcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string, result func() (*peerport.Key, error)) {
 	t.Helper()
 	r, w := io.Pipe()
 	j := newKeyless(t, config.Settings{Node: "new"}, w)
@@ -91,7 +91,7 @@ func startNewcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string,
 			}
 		}
 	})
-	var key *mux.Key
+	var key *peerport.Key
 	var err error
 	ctx, cancel := context.WithCancel(t.Context())
 	wait.Go(func() {
@@ -105,7 +105,7 @@ func startNewcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string,
 		cancel()
 		wait.Wait()
 	})
-	return j.dir, shown, func() (*mux.Key, error) {
+	return j.dir, shown, func() (*peerport.Key, error) {
 		wait.Wait()
 		return key, err
 	}
@@ -195,7 +195,7 @@ func TestNoKeyToGive(t *testing.T) {
 		t.Error(err)
 	}
 	_, _, result := startNewcomer(t, j.Addr)
-	if _, err := result(); !errors.Is(err, mux.ErrPeerInsecure) {
+	if _, err := result(); !errors.Is(err, peerport.ErrPeerInsecure) {
 		t.Error(err)
 	}
 }
@@ -205,11 +205,11 @@ func TestFalseName(t *testing.T) {
 	key := testKey(t)
 	j, peer := newServer(t, "seed", key), newServer(t, "peer", key)
 	srv := api.NewServer(api.Options{Routes: j.PeerRoutes(), Access: api.Access{Caller: func(c net.Conn) api.Caller {
-		identity, _ := mux.PeerOf(c)
+		identity, _ := peerport.PeerOf(c)
 		return api.Caller{Via: api.ViaPeer, Certificate: identity.Name, Serial: identity.ID}
 	}}})
 	var wait sync.WaitGroup
-	wait.Go(func() { _ = srv.Serve(j.Cluster.Mux.Listen(mux.API)) })
+	wait.Go(func() { _ = srv.Serve(j.Cluster.Mux.Listen(peerport.API)) })
 	defer wait.Wait()
 	defer srv.Close()
 	c := peer.Cluster.ClientAt(j.Addr)

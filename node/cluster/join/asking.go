@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh/admit"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/config"
 )
 
@@ -27,7 +27,7 @@ var (
 
 // askAdmission asks the join addresses for admission until a server of the cluster gives the key, which is stored at once: it is known to be
 // right, and asking again would take a person. The keeper is told that the node is up meanwhile, or a service manager would start it anew.
-func (j *Joiner) askAdmission(ctx context.Context) (*mux.Key, error) {
+func (j *Joiner) askAdmission(ctx context.Context) (*peerport.Key, error) {
 	if !slices.ContainsFunc(j.Join, func(addr string) bool { return !own(addr, j.opts.Settings) }) {
 		return nil, fmt.Errorf("no cluster key, and no -join address of another server to ask for it; give one, or copy %s from a server of the cluster to %s, or set MESHNODE_KEY or -key-file",
 			KeyFile, j.dir.Path(KeyFile))
@@ -94,7 +94,7 @@ type applicant struct {
 }
 
 // ask returns the key, or the error that no further try can mend, or neither.
-func (a *applicant) ask(ctx context.Context, addr string) (*mux.Key, error) {
+func (a *applicant) ask(ctx context.Context, addr string) (*peerport.Key, error) {
 	key, err := a.try(ctx, addr)
 	var refusal *admit.Refusal
 	switch {
@@ -107,11 +107,11 @@ func (a *applicant) ask(ctx context.Context, addr string) (*mux.Key, error) {
 			return nil, errMisproved
 		}
 		a.j.log.Warn("not admitted", "addr", addr, "reason", admit.ErrWrongProof)
-	case errors.Is(err, mux.ErrOtherAuthority):
+	case errors.Is(err, peerport.ErrOtherAuthority):
 		return nil, fmt.Errorf("the join token is from another cluster than the server at %s", addr)
 	case errors.As(err, &refusal) && refusal.Final():
 		return nil, fmt.Errorf("cannot be admitted by %s: %w", addr, refusal)
-	case errors.Is(err, mux.ErrPeerInsecure), errors.Is(err, errUnsignedKey):
+	case errors.Is(err, peerport.ErrPeerInsecure), errors.Is(err, errUnsignedKey):
 		return nil, fmt.Errorf("cannot be admitted by %s: %w", addr, Explain(err))
 	case a.waiting.due(addr, Explain(err).Error()):
 		a.j.log.Warn("waiting for a join address, to ask there for admission", "addr", addr, "reason", Explain(err))
@@ -120,20 +120,20 @@ func (a *applicant) ask(ctx context.Context, addr string) (*mux.Key, error) {
 }
 
 // try asks one server, and waits there.
-func (a *applicant) try(ctx context.Context, addr string) (*mux.Key, error) {
+func (a *applicant) try(ctx context.Context, addr string) (*peerport.Key, error) {
 	dial, cancel := context.WithTimeout(ctx, helloLimit)
 	defer cancel()
 	var cluster []byte
 	if a.token != nil {
 		cluster = a.token.Cluster()
 	}
-	s, err := mux.DialAdmit(dial, addr, cluster)
+	s, err := peerport.DialAdmit(dial, addr, cluster)
 	if err != nil {
 		return nil, err
 	}
-	var key mux.Key
+	var key peerport.Key
 	take := func(text string) (err error) {
-		if key, err = mux.ParseKey(text); err != nil || !s.SignedBy(key) {
+		if key, err = peerport.ParseKey(text); err != nil || !s.SignedBy(key) {
 			return errUnsignedKey
 		}
 		return a.j.dir.writeKey(key)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/config"
 )
 
@@ -64,11 +64,11 @@ func TestResetMakesAnotherIdentity(t *testing.T) {
 }
 
 func TestClusterKey(t *testing.T) {
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := mux.NewKey()
+	other, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
@@ -121,8 +121,8 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 }
 
 // openPeerPort takes a nil key for -insecure. During a key rotation the port also accepts a second key (opts.Also).
-func (j *Joiner) openPeerPort(key *mux.Key) error {
-	opts := mux.Options{Bind: j.opts.Settings.Bind, Self: mux.Identity{ID: j.ID, Name: j.Cluster.Node, Role: mux.RoleServer}, Logger: j.log,
+func (j *Joiner) openPeerPort(key *peerport.Key) error {
+	opts := peerport.Options{Bind: j.opts.Settings.Bind, Self: peerport.Identity{ID: j.ID, Name: j.Cluster.Node, Role: peerport.RoleServer}, Logger: j.log,
 		Metrics: j.opts.Metrics}
 	if key != nil {
 		keys, err := openKeyring(j.dir, *key)
@@ -133,13 +133,13 @@ func (j *Joiner) openPeerPort(key *mux.Key) error {
 		j.Keys, opts.Key, opts.Also = keys, &primary, accepted
 	}
 	var err error
-	j.Cluster.Mux, err = mux.Open(opts)
+	j.Cluster.Mux, err = peerport.Open(opts)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("the peer port %s is in use by another program; stop it, or choose another port with -bind", opts.Bind)
 	} else if err != nil {
 		return err
 	}
-	j.Forwards = j.Cluster.Mux.Listen(mux.Forward)
+	j.Forwards = j.Cluster.Mux.Listen(peerport.Forward)
 	return nil
 }
 

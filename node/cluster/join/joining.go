@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/feature"
 	"meshnode/store"
@@ -51,7 +51,7 @@ func (j *Joiner) greetPeer(ctx context.Context, addr string) (api.Hello, endpoin
 	defer cancel()
 	var used atomic.Value // the client dials on another goroutine
 	c := api.NewClient(func(ctx context.Context) (net.Conn, error) {
-		conn, err := j.Cluster.Mux.Dial(ctx, mux.API, addr)
+		conn, err := j.Cluster.Mux.Dial(ctx, peerport.API, addr)
 		if err == nil {
 			used.Store(endpoints{local: parseIP(conn.LocalAddr().String()), remote: parseIP(conn.RemoteAddr().String())})
 		}
@@ -97,7 +97,7 @@ func (j *Joiner) Run(ctx context.Context) {
 		targets, wrongKeys := j.targets(ctx, by), 0
 		for _, addr := range targets {
 			member, err := j.joinBy(ctx, addr)
-			if errors.Is(err, mux.ErrWrongKey) {
+			if errors.Is(err, peerport.ErrWrongKey) {
 				wrongKeys++
 			}
 			settled, complete = settled && (member || err != nil), complete && member
@@ -269,7 +269,7 @@ func otherCluster(mine, theirs api.Hello) error {
 
 // final reports whether trying again cannot help a server that is new.
 func final(err error) bool {
-	return errors.Is(err, mux.ErrWrongKey) || errors.Is(err, mux.ErrPeerInsecure) || errors.Is(err, mux.ErrPeerSecure) ||
+	return errors.Is(err, peerport.ErrWrongKey) || errors.Is(err, peerport.ErrPeerInsecure) || errors.Is(err, peerport.ErrPeerSecure) ||
 		api.CodeOf(err) == api.CodeConflict || api.CodeOf(err) == api.CodeInvalid || api.CodeOf(err) == api.CodeOutdated
 }
 
@@ -277,12 +277,12 @@ func final(err error) bool {
 func Explain(err error) error {
 	var op *net.OpError
 	switch {
-	case errors.Is(err, mux.ErrWrongKey):
-		return fmt.Errorf("%w than this server; copy cluster.key from it", mux.ErrWrongKey)
-	case errors.Is(err, mux.ErrPeerInsecure):
-		return mux.ErrPeerInsecure
-	case errors.Is(err, mux.ErrPeerSecure):
-		return mux.ErrPeerSecure
+	case errors.Is(err, peerport.ErrWrongKey):
+		return fmt.Errorf("%w than this server; copy cluster.key from it", peerport.ErrWrongKey)
+	case errors.Is(err, peerport.ErrPeerInsecure):
+		return peerport.ErrPeerInsecure
+	case errors.Is(err, peerport.ErrPeerSecure):
+		return peerport.ErrPeerSecure
 	case errors.As(err, &op) && op.Err != nil:
 		return op.Err
 	case errors.Is(err, context.DeadlineExceeded):

@@ -18,7 +18,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/meshtest"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/feature"
 )
@@ -46,8 +46,8 @@ func TestErrorsThatEndANewServer(t *testing.T) {
 		final bool
 		text  string
 	}{
-		{mux.ErrWrongKey, true, mux.ErrWrongKey.Error() + " than this server; copy cluster.key from it"},
-		{mux.ErrPeerSecure, true, mux.ErrPeerSecure.Error()}, {mux.ErrPeerInsecure, true, mux.ErrPeerInsecure.Error()},
+		{peerport.ErrWrongKey, true, peerport.ErrWrongKey.Error() + " than this server; copy cluster.key from it"},
+		{peerport.ErrPeerSecure, true, peerport.ErrPeerSecure.Error()}, {peerport.ErrPeerInsecure, true, peerport.ErrPeerInsecure.Error()},
 		{api.Errorf(api.CodeConflict, "", "x"), true, "dial: x"}, {api.Errorf(api.CodeInvalid, "", "x"), true, "dial: x"},
 		{api.Errorf(api.CodeUnavailable, "", "x"), false, "dial: x"}, {context.DeadlineExceeded, false, "no answer"},
 		{&net.OpError{Err: errors.New("refused")}, false, "refused"},
@@ -105,8 +105,8 @@ func withPeer(t *testing.T, respond func() (api.Hello, error)) *Joiner {
 		}
 		network.Close()
 	})
-	open := func(name, id string) *mux.Mux {
-		m, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Self: mux.Identity{ID: id, Name: name, Role: mux.RoleServer}})
+	open := func(name, id string) *peerport.Mux {
+		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Self: peerport.Identity{ID: id, Name: name, Role: peerport.RoleServer}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func withPeer(t *testing.T, respond func() (api.Hello, error)) *Joiner {
 		return m
 	}
 	peer, host := open("h1", "h1-1"), network.Host("192.0.2.2:7946")
-	l := peer.Listen(mux.API)
+	l := peer.Listen(peerport.API)
 	go func() { _ = server.Serve(l) }()
 	j.Cluster.Mux, j.Join = open("h2", "h2-2"), []string{peer.Addr().String()}
 	packets, err := host.Packets()
@@ -123,7 +123,7 @@ func withPeer(t *testing.T, respond func() (api.Hello, error)) *Joiner {
 	}
 	refuse := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 	j.Cluster.Gossip, err = mesh.Open(mesh.Options{Self: mesh.Member{Name: "h2", ID: j.ID, Addr: host.Addr()}, Packets: packets,
-		GossipListener: j.Cluster.Mux.Listen(mux.Gossip), LoadListener: j.Cluster.Mux.Listen(mux.Load),
+		GossipListener: j.Cluster.Mux.Listen(peerport.Gossip), LoadListener: j.Cluster.Mux.Listen(peerport.Load),
 		DialGossip: refuse, DialLoad: refuse})
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/config"
 	"meshnode/store/wholefile"
 )
@@ -18,7 +18,7 @@ const KeyFile = "cluster.key"
 // clusterKey finds the cluster key: MESHNODE_KEY, -key-file, or the data folder. Only a founder may make one, which is kept at once; a given one is
 // kept when it has proved right (keepKey), so that a wrong one does not stick. nil means -insecure; made says that it is new. ErrNoKey means that this
 // server has to ask for it.
-func (f *Folder) clusterKey(s config.Settings, founder bool) (key *mux.Key, made bool, err error) {
+func (f *Folder) clusterKey(s config.Settings, founder bool) (key *peerport.Key, made bool, err error) {
 	if s.Insecure {
 		return nil, false, nil
 	}
@@ -42,7 +42,7 @@ func (f *Folder) clusterKey(s config.Settings, founder bool) (key *mux.Key, made
 	case !founder:
 		return nil, false, ErrNoKey
 	}
-	k, err := mux.NewKey()
+	k, err := peerport.NewKey()
 	if err != nil {
 		return nil, false, fmt.Errorf("make a cluster key: %w", err)
 	}
@@ -53,9 +53,9 @@ func (f *Folder) clusterKey(s config.Settings, founder bool) (key *mux.Key, made
 var ErrNoKey = errors.New("no cluster key")
 
 // givenKey is the key that the operator named, nil if none, and where it came from.
-func givenKey(s config.Settings) (*mux.Key, string, error) {
+func givenKey(s config.Settings) (*peerport.Key, string, error) {
 	if s.Key != "" {
-		k, err := mux.ParseKey(s.Key)
+		k, err := peerport.ParseKey(s.Key)
 		if err != nil {
 			return nil, "", fmt.Errorf("MESHNODE_KEY: %w", err)
 		}
@@ -71,12 +71,12 @@ func givenKey(s config.Settings) (*mux.Key, string, error) {
 	return k, s.KeyFile, err
 }
 
-func readKey(path string) (*mux.Key, error) {
+func readKey(path string) (*peerport.Key, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster key %s: %w", path, bare(err))
 	}
-	k, err := mux.ParseKey(strings.TrimSpace(string(raw)))
+	k, err := peerport.ParseKey(strings.TrimSpace(string(raw)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -95,14 +95,14 @@ func (j *Joiner) KeepKey() error {
 	return nil
 }
 
-func (f *Folder) keepKey(k mux.Key) error {
+func (f *Folder) keepKey(k peerport.Key) error {
 	if stored, err := readKey(f.Path(KeyFile)); err == nil && stored.String() == k.String() {
 		return nil
 	}
 	return f.writeKey(k)
 }
 
-func (f *Folder) writeKey(k mux.Key) error {
+func (f *Folder) writeKey(k peerport.Key) error {
 	if err := wholefile.Write(f.Path(KeyFile), []byte(k.String()+"\n"), 0o600); err != nil {
 		return fmt.Errorf("write the cluster key: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store/wholefile"
 )
@@ -30,26 +30,26 @@ const installGrace = 2 * time.Minute
 type Keyring struct {
 	dir *Folder
 	// set has all that is encrypted and signed follow.
-	set func(use mux.Key, also ...mux.Key) error
+	set func(use peerport.Key, also ...peerport.Key) error
 
 	mu        sync.Mutex
-	current   mux.Key
-	next      *mux.Key // nil = none
-	using     bool     // next is signed with, current is only taken
+	current   peerport.Key
+	next      *peerport.Key // nil = none
+	using     bool          // next is signed with, current is only taken
 	installed time.Time
 	cookies   cookieKeys
 }
 
 // NewKeyring is one that has a key, and no folder to keep another in.
-func NewKeyring(current mux.Key) *Keyring {
+func NewKeyring(current peerport.Key) *Keyring {
 	k := &Keyring{current: current}
 	k.deriveCookieKeys()
 	return k
 }
 
 // openKeyring reads what is left of a rotation that was interrupted.
-func openKeyring(dir *Folder, current mux.Key) (*Keyring, error) {
-	k := &Keyring{dir: dir, current: current, set: func(mux.Key, ...mux.Key) error { return nil }}
+func openKeyring(dir *Folder, current peerport.Key) (*Keyring, error) {
+	k := &Keyring{dir: dir, current: current, set: func(peerport.Key, ...peerport.Key) error { return nil }}
 	k.cookies.previous = dir.readArchivedCookieKeys()
 	defer k.deriveCookieKeys()
 	raw, err := os.ReadFile(dir.Path(nextFile))
@@ -60,7 +60,7 @@ func openKeyring(dir *Folder, current mux.Key) (*Keyring, error) {
 		return nil, fmt.Errorf("read the next cluster key %s: %w", dir.Path(nextFile), bare(err))
 	}
 	text, rest, _ := strings.Cut(string(raw), "\n")
-	next, err := mux.ParseKey(text)
+	next, err := peerport.ParseKey(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir.Path(nextFile), err)
 	}
@@ -78,7 +78,7 @@ func (j *Joiner) FollowKeys() {
 	}
 	j.Keys.mu.Lock()
 	defer j.Keys.mu.Unlock()
-	j.Keys.set = func(use mux.Key, also ...mux.Key) error {
+	j.Keys.set = func(use peerport.Key, also ...peerport.Key) error {
 		var other []byte
 		if len(also) > 0 {
 			other = also[0].Gossip()
@@ -113,24 +113,24 @@ func (k *Keyring) Gossip() (use, also []byte) {
 }
 
 // keys are the one to sign with, and the other that is taken, if any.
-func (k *Keyring) keys() (use mux.Key, also []mux.Key) {
+func (k *Keyring) keys() (use peerport.Key, also []peerport.Key) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.both()
 }
 
-func (k *Keyring) both() (use mux.Key, also []mux.Key) {
+func (k *Keyring) both() (use peerport.Key, also []peerport.Key) {
 	switch {
 	case k.next == nil:
 		return k.current, nil
 	case k.using:
-		return *k.next, []mux.Key{k.current}
+		return *k.next, []peerport.Key{k.current}
 	}
-	return k.current, []mux.Key{*k.next}
+	return k.current, []peerport.Key{*k.next}
 }
 
 // others are the keys that are taken and not signed with.
-func (k *Keyring) others() []mux.Key {
+func (k *Keyring) others() []peerport.Key {
 	_, also := k.keys()
 	return also
 }
@@ -160,7 +160,7 @@ func (k *Keyring) holds(purpose, value, sealed string) bool {
 }
 
 // Settled is the cluster key, while it is not being replaced.
-func (k *Keyring) Settled() (mux.Key, bool) {
+func (k *Keyring) Settled() (peerport.Key, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.current, k.next == nil
@@ -179,7 +179,7 @@ func (k *Keyring) state(node string) api.KeyState {
 }
 
 // printOf names a key without giving anything of it away.
-func printOf(k mux.Key) string {
+func printOf(k peerport.Key) string {
 	b, err := k.Fingerprint()
 	if err != nil {
 		return "unknown" // is no fingerprint, so that no step goes on with it
@@ -213,7 +213,7 @@ func (k *Keyring) install(s api.KeyStep) error {
 	if k.next != nil && (k.using || !s.Replace || time.Since(k.installed) < installGrace) {
 		return api.Errorf(api.CodeConflict, "wait two minutes, and repeat it", "another new key is being installed")
 	}
-	next, err := mux.ParseKey(s.Text)
+	next, err := peerport.ParseKey(s.Text)
 	if err != nil || printOf(next) != s.Key {
 		return api.Errorf(api.CodeInvalid, "", "the new key is malformed")
 	}
@@ -265,7 +265,7 @@ func (k *Keyring) follow() error {
 	return k.set(use, also...)
 }
 
-func (f *Folder) writeNext(k mux.Key, using bool) error {
+func (f *Folder) writeNext(k peerport.Key, using bool) error {
 	text := k.String() + "\n"
 	if using {
 		text += usingLine + "\n"

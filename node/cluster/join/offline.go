@@ -9,7 +9,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/config"
 )
 
@@ -41,7 +41,7 @@ func ResolveSeeds(ctx context.Context, s config.Settings) []Seed {
 }
 
 // FindClusterKey returns the key that a node would start with, or nil with -insecure. It returns ErrNoKey rather than obtain a new key.
-func FindClusterKey(s config.Settings) (*mux.Key, error) {
+func FindClusterKey(s config.Settings) (*peerport.Key, error) {
 	key, _, err := (&Folder{Dir: s.DataDir}).clusterKey(s, false)
 	return key, err
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/common/api"
 	"meshnode/store"
@@ -168,7 +168,7 @@ func (r *keyRotation) run(ctx context.Context) (api.Rotation, error) {
 }
 
 // resealSecrets re-encrypts all cluster secrets and app secrets with newKey, including apps that a deployment has yet to create.
-func (j *Joiner) resealSecrets(ctx context.Context, oldKeys []mux.Key, newKey mux.Key) error {
+func (j *Joiner) resealSecrets(ctx context.Context, oldKeys []peerport.Key, newKey peerport.Key) error {
 	c := j.Cluster.Store.State()
 	apps := slices.Collect(c.Apps.Names())
 	for _, d := range c.Deployments {
@@ -251,7 +251,7 @@ func callParticipants[T any](ctx context.Context, r *keyRotation, local func(con
 // chooseKey returns the new key of an interrupted rotation if this node has it, and otherwise generates one. replace is true if some server
 // may have installed a different, unused key. States name keys by fingerprint (printOf): Key signs, Other is only accepted, and Using means
 // that Key is already the new one.
-func chooseKey(states []api.KeyState, keyring *Keyring) (key mux.Key, replace bool, err error) {
+func chooseKey(states []api.KeyState, keyring *Keyring) (key peerport.Key, replace bool, err error) {
 	used, inProgress := map[string]bool{}, false
 	for _, s := range states {
 		inProgress = inProgress || s.Other != ""
@@ -266,12 +266,12 @@ func chooseKey(states []api.KeyState, keyring *Keyring) (key mux.Key, replace bo
 		}
 	}
 	if len(used) > 0 {
-		return mux.Key{}, false, api.Errorf(api.CodeFailed, "look at cluster.key and cluster.key.next of all servers",
+		return peerport.Key{}, false, api.Errorf(api.CodeFailed, "look at cluster.key and cluster.key.next of all servers",
 			"%d new keys are in use, and not the one that is known here", len(used))
 	}
 	if len(accepted) > 0 {
 		return accepted[0], true, nil
 	}
-	k, err := mux.NewKey()
+	k, err := peerport.NewKey()
 	return k, inProgress, err
 }

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
 )
@@ -14,11 +14,11 @@ import (
 // ring is a Keyring in a folder of its own, with what it had set last.
 type ring struct {
 	*Keyring
-	use  mux.Key
-	also []mux.Key
+	use  peerport.Key
+	also []peerport.Key
 }
 
-func newRing(t *testing.T, dir *Folder, key mux.Key) *ring {
+func newRing(t *testing.T, dir *Folder, key peerport.Key) *ring {
 	t.Helper()
 	k, err := openKeyring(dir, key)
 	if err != nil {
@@ -26,11 +26,11 @@ func newRing(t *testing.T, dir *Folder, key mux.Key) *ring {
 	}
 	r := &ring{Keyring: k}
 	r.use, r.also = k.keys()
-	k.set = func(use mux.Key, also ...mux.Key) error { r.use, r.also = use, also; return nil }
+	k.set = func(use peerport.Key, also ...peerport.Key) error { r.use, r.also = use, also; return nil }
 	return r
 }
 
-func (r *ring) expect(t *testing.T, when string, use mux.Key, also ...mux.Key) {
+func (r *ring) expect(t *testing.T, when string, use peerport.Key, also ...peerport.Key) {
 	t.Helper()
 	if r.use != use || len(r.also) != len(also) || len(also) == 1 && r.also[0] != also[0] {
 		t.Errorf("%s: other keys are in effect", when)
@@ -44,7 +44,7 @@ func TestKeyringSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := newRing(t, dir, old)
-	step := func(what string, key mux.Key, want string) {
+	step := func(what string, key peerport.Key, want string) {
 		t.Helper()
 		if err := r.step(api.KeyStep{Step: what, Key: printOf(key), Text: key.String()}); api.CodeOf(err) != want || want == "" && err != nil {
 			t.Errorf("%s: %v, want %q", what, err, want)
@@ -116,7 +116,7 @@ func TestInterruptedRemoval(t *testing.T) {
 func TestChooseKey(t *testing.T) {
 	old, next, other := *testKey(t), *testKey(t), *testKey(t)
 	a, b, c := printOf(old), printOf(next), printOf(other)
-	mine := func(next *mux.Key, using bool) *Keyring { return &Keyring{current: old, next: next, using: using} }
+	mine := func(next *peerport.Key, using bool) *Keyring { return &Keyring{current: old, next: next, using: using} }
 	settled := api.KeyState{Key: a}
 	for name, x := range map[string]struct {
 		states  []api.KeyState

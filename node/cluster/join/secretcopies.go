@@ -3,7 +3,7 @@ package join
 import (
 	"slices"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
@@ -41,10 +41,10 @@ func (k *Keyring) secretValues(name string, apps ...spec.App) (values []string) 
 
 // Reseal re-encrypts a snapshot's secrets with the current key. A secret that no key can decrypt is returned empty.
 func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
-	var oldKey mux.Key
+	var oldKey peerport.Key
 	if r.FormerKey != "" {
 		var err error
-		if oldKey, err = mux.ParseKey(r.FormerKey); err != nil {
+		if oldKey, err = peerport.ParseKey(r.FormerKey); err != nil {
 			return nil, api.Errorf(api.CodeInvalid, "give the cluster.key of that time", "the former key: %v", err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
@@ -65,7 +65,7 @@ func (k *Keyring) Secrets(app spec.App) ([]string, error) {
 
 // resealed lists the sealed values of an app and of its former releases that are not sealed with the key to and can be opened with one of from, each
 // with its text under the key to.
-func resealed(c *spec.Cluster, app string, from []mux.Key, to mux.Key) map[string]string {
+func resealed(c *spec.Cluster, app string, from []peerport.Key, to peerport.Key) map[string]string {
 	apps := append(c.PendingVersions(app), c.Apps.Get(app))
 	for _, past := range c.History[app] {
 		apps = append(apps, past.App)
@@ -95,7 +95,7 @@ func (k *Keyring) OpenShared(name, sealed string) (string, error) {
 }
 
 // resealedShared is what resealed is for the secrets of the cluster.
-func resealedShared(c *spec.Cluster, from []mux.Key, to mux.Key) map[string]string {
+func resealedShared(c *spec.Cluster, from []peerport.Key, to peerport.Key) map[string]string {
 	out := make(map[string]string)
 	for name, s := range c.Secrets {
 		for _, k := range from {

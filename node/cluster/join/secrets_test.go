@@ -9,15 +9,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
-func keyed(t *testing.T) (*Keyring, *mux.Key) {
+func keyed(t *testing.T) (*Keyring, *peerport.Key) {
 	t.Helper()
-	k, err := mux.NewKey()
+	k, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestSecretsStayInTheirPlace(t *testing.T) {
 		k   *Keyring
 		app spec.App
 	}{"another variable": {k, moved}, "another app": {k, renamed}, "another key": {other, sealed}} {
-		if got, err := c.k.Secrets(c.app); !errors.Is(err, mux.ErrSealed) || got != nil || strings.Contains(err.Error(), "s3cret") {
+		if got, err := c.k.Secrets(c.app); !errors.Is(err, peerport.ErrSealed) || got != nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
@@ -105,7 +105,7 @@ func TestReseal(t *testing.T) {
 	before := maps.Clone(sealed.Process.SecretEnv)
 	c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": sealed})}
 	text := sealed.Process.SecretEnv["TOKEN"]
-	values := resealed(c, "web", []mux.Key{*from, *to}, *to)
+	values := resealed(c, "web", []peerport.Key{*from, *to}, *to)
 	if !maps.Equal(before, sealed.Process.SecretEnv) || len(values) != 1 {
 		t.Fatalf("%v, or the original has changed", values)
 	}
@@ -118,10 +118,10 @@ func TestReseal(t *testing.T) {
 		t.Errorf("the same value is another release afterwards: %v", err)
 	}
 	c.Apps, c.History = c.Apps.With("web", moved), map[string][]spec.Past{"web": {{App: sealed}}}
-	if values := resealed(c, "web", []mux.Key{*from}, *to); len(values) != 1 || values[text] == "" {
+	if values := resealed(c, "web", []peerport.Key{*from}, *to); len(values) != 1 || values[text] == "" {
 		t.Errorf("of a former release: %v", values)
 	}
-	if other, _ := keyed(t); len(resealed(c, "web", []mux.Key{other.current, *to}, *to)) != 0 {
+	if other, _ := keyed(t); len(resealed(c, "web", []peerport.Key{other.current, *to}, *to)) != 0 {
 		t.Error("what cannot be opened is sealed")
 	}
 	// While the key is replaced either opens.
@@ -140,11 +140,11 @@ func TestSharedSecrets(t *testing.T) {
 	if got, err := old.OpenShared("certificate/a", sealed); err != nil || got != "s3cret" {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := old.OpenShared("certificate/b", sealed); !errors.Is(err, mux.ErrSealed) || got != "" {
+	if got, err := old.OpenShared("certificate/b", sealed); !errors.Is(err, peerport.ErrSealed) || got != "" {
 		t.Errorf("under another name: %q, %v", got, err)
 	}
 	c := &spec.Cluster{Secrets: map[string]spec.Secret{"certificate/a": {Text: sealed}, "certificate/b": {Text: fresh.SealShared("certificate/b", "is there")}}}
-	values := resealedShared(c, []mux.Key{*from, *to}, *to)
+	values := resealedShared(c, []peerport.Key{*from, *to}, *to)
 	if got, err := fresh.OpenShared("certificate/a", values[sealed]); err != nil || got != "s3cret" || len(values) != 1 {
 		t.Errorf("%q, %v of %d", got, err, len(values))
 	}

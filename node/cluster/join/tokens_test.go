@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh/admit"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
 	"meshnode/store/fsm"
@@ -86,7 +86,7 @@ func TestTokenAtTheSameTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var keys [2]*mux.Key
+	var keys [2]*peerport.Key
 	var errs [2]error
 	var wait sync.WaitGroup
 	for i := range keys {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
@@ -66,7 +66,7 @@ func TestKeyMustBePrivate(t *testing.T) {
 }
 
 func TestExplainNAT(t *testing.T) {
-	w := prober{self: mux.Identity{Name: "a"}, addr: "10.0.0.1:7946"}
+	w := prober{self: peerport.Identity{Name: "a"}, addr: "10.0.0.1:7946"}
 	local := &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}
 	checks := []api.Check{failed("tcp", "b", "no way back", ""), failed("udp", "a", "deaf", ""), failed("tcp", "a", "other", "")}
 	for _, from := range []string{"", "10.0.0.1:5", "10.0.0.2:5", "[::ffff:10.0.0.2]:5"} {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/findings"
@@ -65,7 +65,7 @@ func (d *Doctor) PeerRoutes() []api.Route {
 
 func (d *Doctor) newProber() prober {
 	c := d.opts.Joiner.Cluster
-	return prober{self: mux.Identity{ID: c.ID, Name: c.Node, Role: mux.RoleServer}, addr: d.opts.Joiner.Addr, peerPort: c.Mux,
+	return prober{self: peerport.Identity{ID: c.ID, Name: c.Node, Role: peerport.RoleServer}, addr: d.opts.Joiner.Addr, peerPort: c.Mux,
 		udp: c.Gossip.UDPProber()}
 }
 

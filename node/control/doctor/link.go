@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
@@ -42,12 +42,12 @@ func (p prober) checkObservedAddr(ctx context.Context, name, addr string, observ
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := p.peerPort.Dial(ctx, mux.API, netip.AddrPortFrom(observed, advertised.Port()).String())
+	conn, err := p.peerPort.Dial(ctx, peerport.API, netip.AddrPortFrom(observed, advertised.Port()).String())
 	if err != nil {
 		return nil
 	}
 	defer conn.Close()
-	if peer, _ := mux.PeerOf(conn); peer.Name != name {
+	if peer, _ := peerport.PeerOf(conn); peer.Name != name {
 		return nil
 	}
 	return []api.Check{failed("address", name,

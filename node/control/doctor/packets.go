@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
@@ -47,7 +47,7 @@ func (p prober) checkMTU(ctx context.Context, name, addr string) []api.Check {
 
 // sendEcho dials a new connection each time, because an undeliverable packet blocks all later data on its connection.
 func (p prober) sendEcho(ctx context.Context, addr string, size int) error {
-	conn, err := p.peerPort.Dial(ctx, mux.API, addr)
+	conn, err := p.peerPort.Dial(ctx, peerport.API, addr)
 	if err != nil {
 		return err
 	}

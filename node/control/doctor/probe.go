@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 )
@@ -29,9 +29,9 @@ const (
 
 // prober tests the links between this server and its peers. A UDP probe is a datagram with a random ID that both sides know.
 type prober struct {
-	self     mux.Identity
+	self     peerport.Identity
 	addr     string // advertised "ip:port"
-	peerPort *mux.Mux
+	peerPort *peerport.Mux
 	udp      *mesh.UDPProber
 }
 
@@ -55,7 +55,7 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 	if conn == nil {
 		return probeResult{checks: []api.Check{tcpCheck}}
 	}
-	peer, _ := mux.PeerOf(conn)
+	peer, _ := peerport.PeerOf(conn)
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	sendID, recvID := rand.Uint64(), rand.Uint64()
@@ -97,11 +97,11 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 func (p prober) dialPeer(ctx context.Context, name, addr string) (net.Conn, api.Check) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := p.peerPort.Dial(ctx, mux.API, addr)
+	conn, err := p.peerPort.Dial(ctx, peerport.API, addr)
 	if err != nil {
 		return nil, explainDialError(p.self.Name, formatPeer(name, addr), addr, err)
 	}
-	peer, _ := mux.PeerOf(conn)
+	peer, _ := peerport.PeerOf(conn)
 	if name != "" && name != addr && peer.Name != name {
 		_ = conn.Close()
 		return nil, failed("tcp", p.self.Name, fmt.Sprintf("the server at %s is %s, not %s", addr, peer.Name, name), advertiseRemedy(name))
@@ -124,11 +124,11 @@ func explainDialError(from, to, addr string, err error) api.Check {
 	var opErr *net.OpError
 	reason, remedy := join.Explain(err).Error(), "look at both servers' addresses, and at what is between them"
 	switch {
-	case errors.Is(err, mux.ErrWrongKey):
+	case errors.Is(err, peerport.ErrWrongKey):
 		return failed("key", from, fmt.Sprintf("%s and %s have different cluster keys", from, to),
 			fmt.Sprintf("give %s the key of the cluster that it is to be in: the text of cluster.key in the data folder there, "+
 				"as MESHNODE_KEY", from))
-	case errors.Is(err, mux.ErrPeerInsecure), errors.Is(err, mux.ErrPeerSecure):
+	case errors.Is(err, peerport.ErrPeerInsecure), errors.Is(err, peerport.ErrPeerSecure):
 		return failed("key", from, fmt.Sprintf("%s cannot talk to %s: %s", from, to, reason), "have -insecure on all servers, or on none")
 	case errors.Is(err, syscall.ECONNREFUSED):
 		reason, remedy = "connection refused",

@@ -7,16 +7,16 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )
 
 // open opens a server's TCP and UDP peer ports on loopback and returns its connectivity checker.
-func open(t *testing.T, name string, key mux.Key) prober {
+func open(t *testing.T, name string, key peerport.Key) prober {
 	t.Helper()
-	self := mux.Identity{ID: name + "-0", Name: name, Role: mux.RoleServer}
+	self := peerport.Identity{ID: name + "-0", Name: name, Role: peerport.RoleServer}
 	// On 127.0.0.1, another package's test may have the UDP port of this number.
-	port, err := mux.Open(mux.Options{Bind: "127.0.0.79:0", Key: &key, Self: self})
+	port, err := peerport.Open(peerport.Options{Bind: "127.0.0.79:0", Key: &key, Self: self})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func serve(t *testing.T, w prober, routes ...api.Route) {
 	t.Helper()
 	s := api.NewServer(api.Options{Routes: routes})
 	done := make(chan error, 1)
-	l := w.peerPort.Listen(mux.API)
+	l := w.peerPort.Listen(peerport.API)
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
 		s.Close()
@@ -52,9 +52,9 @@ func serve(t *testing.T, w prober, routes ...api.Route) {
 	})
 }
 
-func newKey(t *testing.T) mux.Key {
+func newKey(t *testing.T) peerport.Key {
 	t.Helper()
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

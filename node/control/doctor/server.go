@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
@@ -72,7 +72,7 @@ func checkKernel(node string, s config.Settings) api.Check {
 	}
 	msg := node + " runs Linux " + release
 	if s.Direct {
-		for _, missing := range proxy.Lacks() {
+		for _, missing := range tcp.Lacks() {
 			msg += "; " + missing
 		}
 	}

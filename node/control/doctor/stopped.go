@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/common/api"
 	"meshnode/node/common/config"
@@ -105,7 +105,7 @@ func checkWithoutKey(ctx context.Context, node string, addrs map[string]string) 
 	var tasks []func() []api.Check
 	for _, addr := range addrs {
 		tasks = append(tasks, func() []api.Check {
-			conn, err := mux.DialAdmit(ctx, addr, nil)
+			conn, err := peerport.DialAdmit(ctx, addr, nil)
 			if err != nil {
 				return []api.Check{explainDialError(node, addr, addr, err)}
 			}
@@ -120,9 +120,9 @@ func checkWithoutKey(ctx context.Context, node string, addrs map[string]string) 
 }
 
 // checkOutbound tests only outgoing connections, leaving the peer port free for the node that is about to open it.
-func checkOutbound(ctx context.Context, node string, key *mux.Key, addrs map[string]string) []api.Check {
-	self := mux.Identity{ID: doctorID, Name: node, Role: mux.RoleServer}
-	port, err := mux.Open(mux.Options{Bind: "127.0.0.1:0", Key: key, Self: self})
+func checkOutbound(ctx context.Context, node string, key *peerport.Key, addrs map[string]string) []api.Check {
+	self := peerport.Identity{ID: doctorID, Name: node, Role: peerport.RoleServer}
+	port, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: key, Self: self})
 	if err != nil {
 		return []api.Check{inconclusive("tcp", node, err.Error())}
 	}
@@ -141,9 +141,9 @@ func checkOutbound(ctx context.Context, node string, key *mux.Key, addrs map[str
 	return runConcurrently(tasks)
 }
 
-func checkFromPeerPort(ctx context.Context, s config.Settings, key *mux.Key, addrs map[string]string) []api.Check {
-	self := mux.Identity{ID: doctorID, Name: s.Node, Role: mux.RoleServer}
-	port, err := mux.Open(mux.Options{Bind: s.Bind, Key: key, Self: self})
+func checkFromPeerPort(ctx context.Context, s config.Settings, key *peerport.Key, addrs map[string]string) []api.Check {
+	self := peerport.Identity{ID: doctorID, Name: s.Node, Role: peerport.RoleServer}
+	port, err := peerport.Open(peerport.Options{Bind: s.Bind, Key: key, Self: self})
 	if err != nil {
 		return []api.Check{listenFailedFinding(s, "TCP", err)}
 	}

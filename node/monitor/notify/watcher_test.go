@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/common/api"
@@ -32,7 +32,7 @@ func newTestWatcher(t *testing.T, present func() bool) *Watcher {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = st.Close() })
-	view := &cluster.View{Node: "b", ID: "b-1", Store: st, Mux: &mux.Mux{}}
+	view := &cluster.View{Node: "b", ID: "b-1", Store: st, Mux: &peerport.Mux{}}
 	return New(Options{Cluster: view, Events: events.NewRecorder(filepath.Join(t.TempDir(), events.FileName), view, hclog.NewNullLogger()),
 		AppSecrets: func(spec.App) ([]string, error) { return []string{"KEY=hunter2"}, nil },
 		ClusterStatus: func(context.Context) api.Status {

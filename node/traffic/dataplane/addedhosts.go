@@ -3,7 +3,7 @@ package dataplane
 import (
 	"maps"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

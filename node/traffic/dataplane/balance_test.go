@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/cluster"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
@@ -54,12 +54,12 @@ func TestLimitsOf(t *testing.T) {
 	app := spec.App{Process: spec.Process{SendProxy: spec.SendProxyV2}}
 	app.Clients = spec.Clients{Connections: 9, PerClient: 2, ProxyProtocol: []string{":80", spec.AllAddresses},
 		TrustedProxies: []string{"10.0.0.0/8"}}
-	check(t, "gate", base{}.appGate(app), proxy.Gate{Connections: 9, PerClient: 2, Named: true,
-		Proxied: map[string]bool{"null:80:4": true, proxy.AllListeners: true},
+	check(t, "gate", base{}.appGate(app), tcp.Gate{Connections: 9, PerClient: 2, Named: true,
+		Proxied: map[string]bool{"null:80:4": true, tcp.AllListeners: true},
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
 	plain := base{}.appGate(spec.App{})
 	check(t, "headers by default", plain.Named || plain.Proxied != nil, false)
-	for text, want := range map[string]proxy.HeaderVersion{"": 0, spec.SendProxyV1: 1, spec.SendProxyV2: 2} {
+	for text, want := range map[string]tcp.HeaderVersion{"": 0, spec.SendProxyV1: 1, spec.SendProxyV2: 2} {
 		check(t, "header of "+text, ProxyHeaderVersion(spec.Process{SendProxy: text}), want)
 	}
 }
@@ -69,16 +69,16 @@ func TestSharedGate(t *testing.T) {
 		return spec.App{Care: spec.Care{Web: w, Clients: spec.Clients{ProxyProtocol: []string{addr}, TrustedProxies: trusted}}}
 	}
 	hosts, paths := spec.Web{Hosts: []string{"a.test"}}, spec.Web{Paths: []string{"/a"}}
-	all, proxied := spec.AllAddresses, map[string]bool{proxy.AllListeners: true}
+	all, proxied := spec.AllAddresses, map[string]bool{tcp.AllListeners: true}
 	nets := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("11.0.0.0/8")}
 	for name, tc := range map[string]struct {
 		a, b spec.App
-		want proxy.Gate
+		want tcp.Gate
 	}{
-		"no site wants it": {app(spec.Web{}, all), app(hosts, ":3000"), proxy.Gate{}},
+		"no site wants it": {app(spec.Web{}, all), app(hosts, ":3000"), tcp.Gate{}},
 		"networks add up": {app(hosts, all, "10.0.0.0/8"), app(paths, all, "11.0.0.0/8"),
-			proxy.Gate{Proxied: proxied, Trusted: nets, Direct: true}},
-		"one trusts everyone": {app(hosts, all), app(paths, all, "11.0.0.0/8"), proxy.Gate{Proxied: proxied}},
+			tcp.Gate{Proxied: proxied, Trusted: nets, Direct: true}},
+		"one trusts everyone": {app(hosts, all), app(paths, all, "11.0.0.0/8"), tcp.Gate{Proxied: proxied}},
 	} {
 		c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"a": tc.a, "b": tc.b})}
 		check(t, name, base{}.sharedGate(c), tc.want)

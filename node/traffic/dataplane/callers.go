@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"meshnode/balancer/proxy/sockdiag"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/rights"
 	"meshnode/store/spec"

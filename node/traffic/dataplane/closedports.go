@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/balancer/proxy/sockdiag"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/common/api"
 	"meshnode/node/common/api/findings"
 	"meshnode/node/common/text/foldername"

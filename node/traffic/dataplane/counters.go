@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"meshnode/balancer/proxy/web"
 	"meshnode/balancer/stats"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

@@ -3,8 +3,8 @@ package dataplane
 import (
 	"testing"
 
-	"meshnode/balancer/proxy/web"
 	"meshnode/balancer/stats"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

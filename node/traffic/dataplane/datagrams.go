@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
@@ -212,5 +212,5 @@ func (p *Plane) dialDatagrams(ctx context.Context, node string) (net.Conn, error
 	if !ok {
 		return nil, fmt.Errorf("%s is no member", node)
 	}
-	return p.cluster.Mux.Dial(ctx, mux.Datagram, m.Addr)
+	return p.cluster.Mux.Dial(ctx, peerport.Datagram, m.Addr)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/balancer"
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/relay"
+	"meshnode/balancer/relay"
+	"meshnode/balancer/tcp"
 	"meshnode/node/traffic/dataplane/purges"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
@@ -19,7 +19,7 @@ import (
 // drained.
 func TestDrainedSeesTheLastConnection(t *testing.T) {
 	b := balancer.New("here")
-	srv := proxy.New(proxy.Options{Balancer: b, Relay: testRelay(t), Logger: hclog.NewNullLogger(), Direct: true})
+	srv := tcp.New(tcp.Options{Balancer: b, Relay: testRelay(t), Logger: hclog.NewNullLogger(), Direct: true})
 	defer srv.Close()
 	if _, err := srv.Listeners.Listen("app", "key", "tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 
 func testRelay(t *testing.T) *relay.Engine {
 	t.Helper()
-	e, err := proxy.OpenRelay()
+	e, err := tcp.OpenRelay()
 	if err != nil {
 		t.Fatal(err)
 	}

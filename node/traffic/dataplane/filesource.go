@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/balancer/proxy/relay"
-	"meshnode/balancer/proxy/web"
-	"meshnode/balancer/proxy/web/cache"
-	"meshnode/balancer/proxy/web/http1"
+	"meshnode/balancer/relay"
+	"meshnode/balancer/web"
+	"meshnode/balancer/web/cache"
+	"meshnode/balancer/web/http1"
 	"meshnode/node/traffic/dataplane/files"
 )
 

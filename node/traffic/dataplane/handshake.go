@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/relay"
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/relay"
 	"meshnode/balancer/shares"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 
@@ -106,7 +106,7 @@ func (g *handshakeGroup) tryGo(client netip.Addr, f func(context.Context)) bool 
 }
 
 // serveTLS handles an HTTPS client in the background. accepted.Over must be called once the client's socket is closed.
-func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
+func (h *httpProxy) serveTLS(accepted tcp.HTTPClient) {
 	h.handshakes.unclassified.Add(1)
 	if !h.handshakes.tryGo(accepted.Client.Addr(), func(ctx context.Context) {
 		if !h.handshakeAndServe(ctx, accepted) {
@@ -120,7 +120,7 @@ func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
 }
 
 // handshakeAndServe hands a client to a passthrough app or, after the handshake, to the HTTP engine. It reports success.
-func (h *httpProxy) handshakeAndServe(ctx context.Context, accepted proxy.HTTPClient) bool {
+func (h *httpProxy) handshakeAndServe(ctx context.Context, accepted tcp.HTTPClient) bool {
 	client, release := accepted.Client, accepted.OnClose
 	f := os.NewFile(uintptr(accepted.FD), "client")
 	raw, err := net.FileConn(f) // duplicates the descriptor

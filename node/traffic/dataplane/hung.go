@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/workers/supervisor"

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/nonblock"
+	"meshnode/balancer/relay/nonblock"
+	"meshnode/balancer/tcp"
 	"meshnode/node/workers/supervisor/keeper"
 )
 
@@ -51,7 +51,7 @@ func newKeptSockets(c *keeper.Client, kind string, all []keeper.Kept, log hclog.
 // name escapes the app's, which may hold the sign that ends it.
 func (k *keptSockets) name(app, key string) string { return k.kind + url.PathEscape(app) + "/" + key }
 
-// Take implements proxy.Keep.
+// Take implements tcp.Keep.
 func (k *keptSockets) Take(app, key string) (int, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -108,14 +108,14 @@ func (k *keptSockets) endWait(prefix string) {
 	}
 }
 
-// Hold implements proxy.Keep.
+// Hold implements tcp.Keep.
 func (k *keptSockets) Hold(app, key string, fd int) {
 	if err := k.client.Hold(k.name(app, key), nil, fd); err != nil {
 		k.log.Warn("a listening socket would not outlive this process", "app", app, "err", err)
 	}
 }
 
-// Drop implements proxy.Keep.
+// Drop implements tcp.Keep.
 func (k *keptSockets) Drop(app, key string) { _ = k.client.Drop(k.name(app, key)) } // a keeper that is gone keeps nothing
 
 // dropLeft closes the sockets that nobody wants any more: the configuration changed while no node ran here.
@@ -132,4 +132,4 @@ func (k *keptSockets) dropLeft() {
 	}
 }
 
-var _ proxy.Keep = (*keptSockets)(nil)
+var _ tcp.Keep = (*keptSockets)(nil)

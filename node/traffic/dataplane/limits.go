@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )
@@ -17,9 +17,9 @@ func (r *routes) ensureGate(name string) {
 }
 
 // appGate returns the gate of an app's own ports. Named passes each connection's local address on, for the worker's PROXY header.
-func (b base) appGate(app spec.App) proxy.Gate {
+func (b base) appGate(app spec.App) tcp.Gate {
 	c := app.Clients
-	g := proxy.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: ProxyHeaderVersion(app.Process) != 0}
+	g := tcp.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: ProxyHeaderVersion(app.Process) != 0}
 	nets, err := c.Networks()
 	if err != nil { // already validated
 		b.log.Warn("no proxy is trusted", "app", app.Name, "err", err)
@@ -30,7 +30,7 @@ func (b base) appGate(app spec.App) proxy.Gate {
 		g.Proxied = make(map[string]bool, len(c.ProxyProtocol))
 	}
 	for _, addr := range c.ProxyProtocol {
-		key := proxy.AllListeners
+		key := tcp.AllListeners
 		if addr != spec.AllAddresses {
 			key, _, _, _ = parseListenAddr(addr)
 		}
@@ -41,8 +41,8 @@ func (b base) appGate(app spec.App) proxy.Gate {
 
 // sharedGate returns the gate of the ports that all sites share. A PROXY protocol header arrives before the host is known, so a proxy
 // trusted by one site must send it for all sites. Direct lets clients outside the trusted networks connect without the header.
-func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
-	var g proxy.Gate
+func (b base) sharedGate(c *spec.Cluster) tcp.Gate {
+	var g tcp.Gate
 	trustAll := false
 	for _, app := range c.Apps.All() {
 		if len(app.Web.Hosts)+len(app.Web.Paths) == 0 || !slices.Contains(app.Clients.ProxyProtocol, spec.AllAddresses) {
@@ -50,7 +50,7 @@ func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
 		}
 		nets, _ := app.Clients.Networks() // already validated
 		trustAll = trustAll || len(nets) == 0
-		g.Trusted, g.Proxied, g.Direct = append(g.Trusted, nets...), map[string]bool{proxy.AllListeners: true}, true
+		g.Trusted, g.Proxied, g.Direct = append(g.Trusted, nets...), map[string]bool{tcp.AllListeners: true}, true
 	}
 	if trustAll {
 		g.Trusted, g.Direct = nil, false
@@ -75,7 +75,7 @@ func (p *Plane) Clients(app string) api.ClientCounts {
 }
 
 // ProxyHeaderVersion returns the PROXY protocol version that an app's workers expect, or 0 for none.
-func ProxyHeaderVersion(p spec.Process) proxy.HeaderVersion {
+func ProxyHeaderVersion(p spec.Process) tcp.HeaderVersion {
 	switch p.SendProxy {
 	case spec.SendProxyV1:
 		return 1

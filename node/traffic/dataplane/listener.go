@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/node/workers/supervisor/nodeipc"
 )
 

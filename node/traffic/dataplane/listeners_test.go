@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/node/common/api"
 	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/supervisor"

@@ -3,8 +3,8 @@ package dataplane
 import (
 	"time"
 
-	"meshnode/balancer/proxy/relay"
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/relay"
+	"meshnode/balancer/web"
 	"meshnode/node/traffic/dataplane/carried"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"meshnode/balancer"
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
 	"meshnode/node/common/api"
 	"meshnode/node/traffic/dataplane/purges"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 )
 
@@ -155,12 +155,12 @@ func (p *Pauses) run(ctx context.Context) {
 func (p *Pauses) callPeer(ctx context.Context, peer string) {
 	ctx, cancel := context.WithTimeout(ctx, lastCallTime)
 	defer cancel()
-	conn, err := p.plane.cluster.Mux.Dial(ctx, mux.Load, p.plane.cluster.Members()[peer].Addr)
+	conn, err := p.plane.cluster.Mux.Dial(ctx, peerport.Load, p.plane.cluster.Members()[peer].Addr)
 	if err != nil {
 		return
 	}
 	defer conn.Close()
-	if mux.NameOf(conn) == peer {
+	if peerport.NameOf(conn) == peer {
 		p.PeerReturned(peer)
 	}
 }

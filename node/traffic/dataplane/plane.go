@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/balancer"
-	"meshnode/balancer/datagram"
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/relay"
+	"meshnode/balancer/relay"
 	"meshnode/balancer/stats"
-	"meshnode/mesh/mux"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/udp"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/common/config"
 	"meshnode/node/host/processes/procfs"
@@ -77,8 +77,8 @@ type Deployed struct {
 
 type base struct {
 	Balancer  *balancer.Balancer
-	Proxy     *proxy.Server
-	Datagrams *datagram.Server
+	Proxy     *tcp.Server
+	Datagrams *udp.Server
 	cluster   *cluster.View
 	log       hclog.Logger
 	opts      Options
@@ -132,7 +132,7 @@ func Open(opts Options) (*Plane, error) {
 	defer p.callers.adoption.Done()
 	defer p.callers.isAdopting.Store(false)
 	p.kept = [2]*keptSockets{newKeptSockets(opts.Keeper, keptListeners, kept, p.log), newKeptSockets(opts.Keeper, keptShared, kept, p.log)}
-	relayEngine, err := proxy.OpenRelay()
+	relayEngine, err := tcp.OpenRelay()
 	if err != nil {
 		return nil, err
 	}
@@ -171,14 +171,14 @@ func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 	s := p.opts.Settings
 	p.Balancer = balancer.New(p.cluster.Node)
 	p.Balancer.SetNode("", balancer.Node{Zone: s.Zone, Weight: s.Weight})
-	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, DialPeer: p.dialForward,
-		PeerOf: mux.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
+	p.Proxy = tcp.New(tcp.Options{Balancer: p.Balancer, DialPeer: p.dialForward,
+		PeerOf: peerport.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
 		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Stalled: p.Pauses.mayReturn,
 		Runs: func(app string) bool {
 			return p.Supervisor.Runs(app)
 		}, Relay: relayEngine, Requests: p.requests, Callers: p.callers,
 		Logger: p.log})
-	p.Datagrams = datagram.New(datagram.Options{Picker: p.Balancer.Picker, DialPeer: p.dialDatagrams, Keep: p.kept[1], Direct: s.Direct,
+	p.Datagrams = udp.New(udp.Options{Picker: p.Balancer.Picker, DialPeer: p.dialDatagrams, Keep: p.kept[1], Direct: s.Direct,
 		Logger:   p.log,
 		Floating: p.floatingIPs, Passed: takeSessions(p.opts.Keeper, kept),
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
@@ -207,7 +207,7 @@ func (p *Plane) watchApps(ctx context.Context) {
 		if previous != nil && len(c.ChangedApps(previous)) > 0 {
 			p.closeFormerIdle()
 		}
-		limits := make(map[string]proxy.Gate, c.Apps.Len()+1)
+		limits := make(map[string]tcp.Gate, c.Apps.Len()+1)
 		limits[""] = p.sharedGate(c)
 		p.Proxy.SetProxies(listProxies(c))
 		for name, app := range c.Apps.All() {
@@ -281,5 +281,5 @@ func (p *Plane) dialForward(ctx context.Context, node string) (net.Conn, error) 
 	if p.cluster.State().Setting(spec.SettingForward) == spec.ForwardPlain {
 		return p.cluster.Mux.DialSigned(ctx, m.Addr)
 	}
-	return p.cluster.Mux.Dial(ctx, mux.Forward, m.Addr)
+	return p.cluster.Mux.Dial(ctx, peerport.Forward, m.Addr)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/balancer"
-	"meshnode/balancer/datagram"
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/udp"
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
@@ -120,8 +120,8 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 			Challenge: func(string, string) (string, bool) { return "", false }}}
 	p.opts.Settings.AppBind = "127.0.0.1"
 	p.Balancer = balancer.New("h1")
-	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, Relay: engine, Requests: p.requests, Logger: log, Keep: &tp.kept})
-	p.Datagrams = datagram.New(datagram.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
+	p.Proxy = tcp.New(tcp.Options{Balancer: p.Balancer, Relay: engine, Requests: p.requests, Logger: log, Keep: &tp.kept})
+	p.Datagrams = udp.New(udp.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
 	p.pages = newPageStores(new(purges.Ledger))
 	p.Loads.plane = p

@@ -19,13 +19,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/handshake"
-	"meshnode/balancer/proxy/nonblock"
-	"meshnode/balancer/proxy/relay"
-	"meshnode/balancer/proxy/web"
-	"meshnode/balancer/proxy/web/cache"
-	"meshnode/mesh/mux"
+	"meshnode/balancer/relay"
+	"meshnode/balancer/relay/nonblock"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/tcp/handshake"
+	"meshnode/balancer/web"
+	"meshnode/balancer/web/cache"
+	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/traffic/dataplane/files"
@@ -93,7 +93,7 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 		IsHashed:      func(path string) bool { return p.opts.Deployed.Assets.IsHashed(path) },
 		Challenge:     p.opts.TLS.Challenge,
 		Logger:        p.log,
-		MaxStreams:    proxy.RelayLimit()})
+		MaxStreams:    tcp.RelayLimit()})
 }
 
 // wrapsSessions is false if the app's clients reach their worker anyway.
@@ -150,7 +150,7 @@ func (h *httpProxy) retryFailedPorts() {
 	}
 }
 
-// Handles reports whether the HTTP engine serves an app's connections. With Serve and Peer, it implements proxy.RequestHandler.
+// Handles reports whether the HTTP engine serves an app's connections. With Serve and Peer, it implements tcp.RequestHandler.
 func (h *httpProxy) Handles(app, _ string) bool {
 	wants, _ := h.isPerRequest(app)
 	return wants || app == ""
@@ -163,7 +163,7 @@ func (h *httpProxy) isPerRequest(app string) (perRequest, known bool) {
 	return perRequest, known
 }
 
-func (h *httpProxy) Serve(c proxy.HTTPClient) {
+func (h *httpProxy) Serve(c tcp.HTTPClient) {
 	if c.App == "" && c.Key == keyHTTPS {
 		h.serveTLS(c)
 		return
@@ -180,7 +180,7 @@ func (h *httpProxy) ServePeer(stream net.Conn) {
 		return
 	}
 	h.peerStreams.Add(1)
-	h.engine.Serve(web.Incoming{Side: side, Peer: cmp.Or(mux.NameOf(stream), "a peer"), OnClose: func() { h.peerStreams.Add(-1) }})
+	h.engine.Serve(web.Incoming{Side: side, Peer: cmp.Or(peerport.NameOf(stream), "a peer"), OnClose: func() { h.peerStreams.Add(-1) }})
 }
 
 // upstreamDialer implements web.Dialer: it opens the HTTP engine's connections to workers and peers.
@@ -218,7 +218,7 @@ func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedic
 			Port: int(addr.Port())}
 		if to.Port == 0 {
 			var moved atomic.Bool
-			watched := proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: client, Local: local, OnMoved: func() { moved.Store(true) }}
+			watched := tcp.WorkerConn{App: to.App, Worker: to.Worker, Client: client, Local: local, OnMoved: func() { moved.Store(true) }}
 			watched.Watch(d.plane.Proxy)
 			conn.Moved, conn.OnSilence = moved.Load, func() { watched.ReportSilence(d.plane.Proxy) }
 		}

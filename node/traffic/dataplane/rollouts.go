@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/balancer/proxy/web"
-	"meshnode/balancer/proxy/web/cache"
 	"meshnode/balancer/stats"
+	"meshnode/balancer/web"
+	"meshnode/balancer/web/cache"
 	"meshnode/node/common/api"
 	"meshnode/store/spec"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
@@ -50,7 +50,7 @@ type routes struct {
 
 type listenKey struct{ app, key string }
 
-func newRoutes(b base, l *learner, shared proxy.Keep) *routes {
+func newRoutes(b base, l *learner, shared tcp.Keep) *routes {
 	return &routes{base: b, learner: l, shared: newSharedSockets(shared), ready: make(map[string]map[string]bool),
 		retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker),
 		parts: make(map[string]parting), listeners: make(map[listenKey]*listener), inherited: &keptSockets{},
@@ -232,7 +232,7 @@ func (r *routes) load(w supervisor.Worker, l nodeipc.Load) {
 	if l.Shut {
 		r.Proxy.Listeners.UnshareAll(w.App, w.ID)
 	}
-	r.Proxy.Listeners.Heard(w.App, w.ID, proxy.Accepts{Taken: l.Taken, Held: l.Held})
+	r.Proxy.Listeners.Heard(w.App, w.ID, tcp.Accepts{Taken: l.Taken, Held: l.Held})
 }
 
 // share answers with a socket that all workers of the app have in common.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"syscall"
 
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/sockdiag"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/tcp/sockdiag"
 	"meshnode/node/traffic/dataplane/carried"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/serves"
@@ -19,9 +19,9 @@ import (
 // serviceTarget is a worker of a service, such as a database. Its monitor checks the service and can reset its tracked connections.
 type serviceTarget struct{ target }
 
-var _ proxy.Tracker = serviceTarget{}
+var _ tcp.Tracker = serviceTarget{}
 
-func newProxyWorker(w supervisor.Worker) proxy.Worker {
+func newProxyWorker(w supervisor.Worker) tcp.Worker {
 	if w.Monitor() != nil {
 		return serviceTarget{newTarget(w)}
 	}
@@ -30,7 +30,7 @@ func newProxyWorker(w supervisor.Worker) proxy.Worker {
 
 func (t serviceTarget) Track(fd int) { t.worker.Monitor().Track(fd) }
 
-// Dial implements proxy.Worker. It leaves TCP keep-alive on, because the program may run on another machine.
+// Dial implements tcp.Worker. It leaves TCP keep-alive on, because the program may run on another machine.
 func (t serviceTarget) Dial(ctx context.Context) (net.Conn, error) {
 	var d net.Dialer
 	d.SetMultipathTCP(false)
@@ -78,7 +78,7 @@ func (b base) isHeldByProgram(app spec.App, addr string) bool {
 		return app.Service.Occupies(addr, localHosts...)
 	}
 	key, _, port, _ := parseListenAddr(addr)
-	open := slices.ContainsFunc(b.Proxy.Listeners.List(), func(l proxy.Listener) bool { return l.App == app.Name && l.Key == key })
+	open := slices.ContainsFunc(b.Proxy.Listeners.List(), func(l tcp.Listener) bool { return l.App == app.Name && l.Key == key })
 	return !open && !leavesLoopbackFree(port)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/datagram"
+	"meshnode/balancer/udp"
 	"meshnode/node/workers/supervisor/keeper"
 )
 
@@ -19,7 +19,7 @@ const (
 // PassSessions leaves the sessions of datagrams with the keeper, for the successor.
 func (p *Plane) PassSessions() {
 	names := 0
-	err := p.Datagrams.Pass(sessionsMany, func(some []datagram.Passed) error {
+	err := p.Datagrams.Pass(sessionsMany, func(some []udp.Passed) error {
 		meta, err := json.Marshal(some)
 		if err != nil {
 			return err
@@ -37,13 +37,13 @@ func (p *Plane) PassSessions() {
 }
 
 // takeSessions takes what a predecessor has left. Their descriptors are the caller's.
-func takeSessions(from *keeper.Client, kept []keeper.Kept) []datagram.Passed {
-	var out []datagram.Passed
+func takeSessions(from *keeper.Client, kept []keeper.Kept) []udp.Passed {
+	var out []udp.Passed
 	for _, e := range kept {
 		if !strings.HasPrefix(e.Name, keptSessions) {
 			continue
 		}
-		var some []datagram.Passed
+		var some []udp.Passed
 		if err := json.Unmarshal(e.Meta, &some); err != nil || len(some) != len(e.FDs) {
 			for _, fd := range e.FDs {
 				unix.Close(fd) // of a binary that writes it otherwise

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/common/api"
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"
@@ -38,7 +38,7 @@ func FewDescriptors(node string) (api.Warning, bool) {
 	case open > limit-limit/8:
 		return findings.DescriptorsLow.New(findings.Subject(node), open, limit), true
 	case limit < fewDescriptors:
-		return findings.FewDescriptors.New(findings.Subject(node), limit, proxy.Relayed(limit)), true
+		return findings.FewDescriptors.New(findings.Subject(node), limit, tcp.Relayed(limit)), true
 	}
 	return api.Warning{}, false
 }
@@ -47,14 +47,14 @@ func FewDescriptors(node string) (api.Warning, bool) {
 // it must not stay out for longer than it has to.
 func (p *Plane) IsFull() bool {
 	const memory = 4 * time.Second // package visitors believes only what lasts 3 s
-	return time.Since(p.Proxy.Shortage(proxy.Descriptors).Last) < memory || time.Since(p.Proxy.Shortage(proxy.Relays).Last) < memory
+	return time.Since(p.Proxy.Shortage(tcp.Descriptors).Last) < memory || time.Since(p.Proxy.Shortage(tcp.Relays).Last) < memory
 }
 
 // shortageWarnings tell of what connections had to do without in the last minute.
 func (p *Plane) shortageWarnings() []api.Warning {
 	var out []api.Warning
 	ago := func(t time.Time) time.Duration { return time.Since(t).Round(time.Second) }
-	s := p.Proxy.Shortage(proxy.Descriptors)
+	s := p.Proxy.Shortage(tcp.Descriptors)
 	_, turned, last := p.cluster.Mux.Shortage()
 	s.Times, s.Last = s.Times+turned, laterOf(s.Last, last)
 	if s.Times > 0 {
@@ -65,11 +65,11 @@ func (p *Plane) shortageWarnings() []api.Warning {
 		}
 		out = append(out, findings.DescriptorsShort.New(findings.Subject(p.cluster.Node), s.Times, ago(s.Last), what))
 	}
-	if s := p.Proxy.Shortage(proxy.Relays); s.Times > 0 {
+	if s := p.Proxy.Shortage(tcp.Relays); s.Times > 0 {
 		limit, _ := descriptors()
 		out = append(out, findings.RelaysShort.New(findings.Subject(p.cluster.Node), limit, s.Times, ago(s.Last)))
 	}
-	if s := p.Proxy.Shortage(proxy.Ports); s.Times > 0 {
+	if s := p.Proxy.Shortage(tcp.Ports); s.Times > 0 {
 		out = append(out, findings.PortsShort.New(findings.Subject(p.cluster.Node), s.Times, ago(s.Last)))
 	}
 	return out
@@ -87,10 +87,10 @@ func (p *Plane) shortageCounts() []telemetry.Count {
 	return []telemetry.Count{
 		telemetry.Total("shortage_descriptors_total", "Connections that were refused or had to wait because this process had too few descriptors.", func() float64 {
 			turned, _, _ := p.cluster.Mux.Shortage()
-			return float64(p.Proxy.Shortage(proxy.Descriptors).Total + turned)
+			return float64(p.Proxy.Shortage(tcp.Descriptors).Total + turned)
 		}),
-		telemetry.Total("shortage_relays_total", "Connections refused at the limit on relayed connections.", func() float64 { return float64(p.Proxy.Shortage(proxy.Relays).Total) }),
-		telemetry.Total("shortage_ports_total", "Connections for which this server had no port to dial from.", func() float64 { return float64(p.Proxy.Shortage(proxy.Ports).Total) }),
+		telemetry.Total("shortage_relays_total", "Connections refused at the limit on relayed connections.", func() float64 { return float64(p.Proxy.Shortage(tcp.Relays).Total) }),
+		telemetry.Total("shortage_ports_total", "Connections for which this server had no port to dial from.", func() float64 { return float64(p.Proxy.Shortage(tcp.Ports).Total) }),
 		telemetry.Gauge("descriptors_open", "Descriptors of this process that are open now.", func() float64 { _, open := descriptors(); return float64(open) }),
 		telemetry.Gauge("descriptors_limit", "Descriptors that this process may have open.", func() float64 { limit, _ := descriptors(); return float64(limit) }),
 	}

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/balancer/proxy/web"
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web"
+	"meshnode/balancer/web/cache"
 	"meshnode/node/host/rights"
 	"meshnode/node/traffic/dataplane/files"
 	"meshnode/node/traffic/dataplane/passwords"

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/tcp"
+	"meshnode/balancer/web"
 	"meshnode/node/common/api"
 	"meshnode/node/traffic/dataplane/files"
 	"meshnode/node/traffic/dataplane/rules"
@@ -283,7 +283,7 @@ func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		must(t, err)
 		closed := 0
-		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, OnClose: func() { closed++ }, OnMoved: func(int) {}})
+		p.requests.Serve(tcp.HTTPClient{Key: keyHTTPS, FD: fd, OnClose: func() { closed++ }, OnMoved: func(int) {}})
 		p.requests.handshakes.cancelAndWait() // waits for the handshake, and refuses the next client
 		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{closed, int(p.requests.handshakes.unclassified.Load())},
 			[2]int{1, 0})

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/host/filewatch"
 	"meshnode/node/host/rights"
 	"meshnode/node/workers/supervisor"
@@ -26,7 +26,7 @@ const maxShared = 16
 // sharedSockets are those that all workers of an app have in common, and the kernel chooses who is woken: datagram sockets, which stay while
 // the app runs, so that what arrives between two workers waits; and listeners on paths, which go with the last worker that has them.
 type sharedSockets struct {
-	keep proxy.Keep // outlives this process
+	keep tcp.Keep // outlives this process
 
 	mu      sync.Mutex
 	open    map[listenKey]*sharedSocket
@@ -44,7 +44,7 @@ type sharedSocket struct {
 	users map[string]bool
 }
 
-func newSharedSockets(keep proxy.Keep) *sharedSockets {
+func newSharedSockets(keep tcp.Keep) *sharedSockets {
 	return &sharedSockets{keep: keep, open: make(map[listenKey]*sharedSocket), leaving: make(map[string]string)}
 }
 

@@ -5,12 +5,12 @@ import (
 	"net"
 	"net/netip"
 
-	"meshnode/balancer/proxy"
+	"meshnode/balancer/tcp"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
 )
 
-// target adapts a supervised worker to proxy.Worker and its extensions.
+// target adapts a supervised worker to tcp.Worker and its extensions.
 type target struct {
 	worker supervisor.Worker
 	addr   netip.AddrPort
@@ -25,8 +25,8 @@ func (t target) Addr() netip.AddrPort { return t.addr }
 
 func (t target) TakesSockets() bool { return t.worker.Channel != nil }
 
-func (t target) Offer(key string, fd int, remote netip.AddrPort, outcome func(proxy.Outcome)) error {
-	return t.worker.Channel.Offer(key, fd, remote, func(o nodeipc.Outcome) { outcome(proxy.Outcome(o)) })
+func (t target) Offer(key string, fd int, remote netip.AddrPort, outcome func(tcp.Outcome)) error {
+	return t.worker.Channel.Offer(key, fd, remote, func(o nodeipc.Outcome) { outcome(tcp.Outcome(o)) })
 }
 
 func (t target) Dial(ctx context.Context) (net.Conn, error) {
@@ -35,7 +35,7 @@ func (t target) Dial(ctx context.Context) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", t.worker.Addr)
 }
 
-// Sockets implements proxy.Lender: it returns duplicates of the worker's listening sockets, which the caller owns.
+// Sockets implements tcp.Lender: it returns duplicates of the worker's listening sockets, which the caller owns.
 func (t target) Sockets() ([]int, error) { return t.worker.Sockets() }
 
 // Checks reports whether port is the source port of the worker's running health check.
@@ -44,16 +44,16 @@ func (t target) Checks(port uint16) bool {
 }
 
 // Header returns the PROXY protocol version that the worker expects, or 0 for none.
-func (t target) Header() proxy.HeaderVersion { return proxy.HeaderVersion(t.worker.Header) }
+func (t target) Header() tcp.HeaderVersion { return tcp.HeaderVersion(t.worker.Header) }
 
 // Compile-time check that the outcomes of both packages have the same values.
 var (
-	_ = [1]struct{}{}[int(nodeipc.Accepted)-int(proxy.Accepted)]
-	_ = [1]struct{}{}[int(nodeipc.Refused)-int(proxy.Refused)]
-	_ = [1]struct{}{}[int(nodeipc.Lost)-int(proxy.Lost)]
+	_ = [1]struct{}{}[int(nodeipc.Accepted)-int(tcp.Accepted)]
+	_ = [1]struct{}{}[int(nodeipc.Refused)-int(tcp.Refused)]
+	_ = [1]struct{}{}[int(nodeipc.Lost)-int(tcp.Lost)]
 )
 
 var (
-	_ proxy.Lender          = target{}
-	_ proxy.AddressedWorker = target{}
+	_ tcp.Lender          = target{}
+	_ tcp.AddressedWorker = target{}
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"meshnode/mesh/admit"
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 )
 
 var (
@@ -20,7 +20,7 @@ var (
 // HasClusterKey reports whether text contains a cluster key, a join token or an operator's certificate. Checksums rule out examples.
 func HasClusterKey(text []byte) bool {
 	if bytes.Contains(text, []byte("PRIVATE KEY-----")) {
-		if _, err := mux.ParsePass(text); err == nil {
+		if _, err := peerport.ParsePass(text); err == nil {
 			return true
 		}
 	}
@@ -28,7 +28,7 @@ func HasClusterKey(text []byte) bool {
 		return false
 	}
 	return slices.ContainsFunc(clusterKey.FindAll(text, -1), func(word []byte) bool {
-		_, keyErr := mux.ParseKey(string(word))
+		_, keyErr := peerport.ParseKey(string(word))
 		_, tokenErr := admit.ParseToken(string(word))
 		return keyErr == nil || tokenErr == nil
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh/mux"
+	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
@@ -26,7 +26,7 @@ func startNode(t *testing.T) *Terminator {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestCertificatesAreThereBeforeTheFirstClient(t *testing.T) {
 func TestAnotherClusterKey(t *testing.T) {
 	a := startNode(t)
 	importCert(t, a, newRoot(t), "shop.example.com")
-	key, err := mux.NewKey()
+	key, err := peerport.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 )
 
 const (

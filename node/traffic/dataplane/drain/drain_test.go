@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/tick"
 )
 

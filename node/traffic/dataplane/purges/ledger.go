@@ -22,7 +22,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
 	"meshnode/node/common/api"
 	"meshnode/store/wholefile"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
 	"meshnode/node/common/api"
 )

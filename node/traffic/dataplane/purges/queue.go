@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web/cache"
 	"meshnode/node/common/api"
 )
 

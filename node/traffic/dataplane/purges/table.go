@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/balancer/proxy/web/cache"
+	"meshnode/balancer/web/cache"
 	"meshnode/node/common/api"
 	"meshnode/store/wholefile"
 )

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

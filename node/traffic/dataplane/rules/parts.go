@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

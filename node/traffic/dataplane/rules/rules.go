@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/web"
 	"meshnode/store/spec"
 )
 

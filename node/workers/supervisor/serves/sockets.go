@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/balancer/proxy/nonblock"
+	"meshnode/balancer/relay/nonblock"
 )
 
 // Sockets tracks a worker's connections so that they can be paused or reset. The proxy code owns and closes the sockets.

@@ -6,7 +6,7 @@ const { isShared } = require('./requests.cjs');
 const purges = require('./purges.cjs');
 const { ignore } = require('./words.cjs');
 
-const markHeader = 'Meshnode-Cache'; // balancer/proxy/web/cache/DESIGN.md has its format
+const markHeader = 'Meshnode-Cache'; // balancer/web/cache/DESIGN.md has its format
 const foreverMs = 365 * 24 * 3600 * 1000;
 const imageMs = 60 * 1000; // Next.js does not tell an image's age
 const staleMs = 250; // while a page is being renewed, this spares the workers all but a few requests
