@@ -30,7 +30,7 @@ help: ## this list
 	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-14s %s\n", $$1, $$2 }'
 
 demo: ## three simulated servers on this machine with a shop and the dashboard, until Ctrl-C
-	@$(GO) build -o bin/demo ./e2e/demo && exec bin/demo
+	@$(GO) build -o bin/demo ./e2e/cmd/demo && exec bin/demo
 
 # Vet, fuzzing and the end-to-end tests share one build without cgo; only the race detector needs a second one.
 PLAIN := CGO_ENABLED=0 $(GO)
@@ -38,7 +38,7 @@ TEST  := $(PLAIN) test -trimpath -vet=off
 ISOLATE := $(CURDIR)/.ci/isolate
 
 # A folder of e2e with a suite_test.go is a suite. Those below e2e/long are not part of ./...: see go.mod.
-SUITES := $(patsubst %/suite_test.go,./%,$(wildcard e2e/*/suite_test.go))
+SUITES := $(patsubst %/suite_test.go,./%,$(wildcard e2e/suites/*/*/suite_test.go e2e/cmd/*/suite_test.go))
 LONG   := $(patsubst %/suite_test.go,./%,$(wildcard e2e/long/*/suite_test.go))
 
 # foldersWith lists the folders outside the suites that have a Go file which matches a pattern.
@@ -47,7 +47,7 @@ foldersWith = $(filter-out $(SUITES) ./e2e/long/%,$(sort $(patsubst %/,./%,$(dir
 TESTED = $(call foldersWith,^func (Test|Fuzz)[A-Z]|^func Example)
 
 # slowestFirst keeps a slow package from running alone at the end. They mostly wait, so those that compute are next.
-SLOWEST := ./node/workers/supervisor ./e2e/smoke ./balancer/web ./node/traffic/dataplane/certs ./balancer/tcp ./mesh ./cmd/meshnode/cli
+SLOWEST := ./node/workers/supervisor ./e2e/suites/usage/smoke ./balancer/web ./node/traffic/dataplane/certs ./balancer/tcp ./mesh ./cmd/meshnode/cli
 slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 
 # Tests cannot fetch modules from their namespaces, and what they share is built only once.
@@ -90,14 +90,14 @@ test-all: ## make test RACE=1, test-slow, test-models and test-suites; as root, 
 	exit $$status
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
-SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/tenants
+SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/suites/apps/tenants
 
 # These models live among concurrent tests. They take ten minutes with the race detector, so test-models runs them instead.
 MODELS := ^Test(BackupsSurviveFourHundredDays|AWeekOfVersionsStays|OnlyChangesTravel)
 MODELLED := ./node/databases ./node/copies/hourly
 
-# The race detector has nothing to watch in a package without goroutines and locks, nor in e2e/smoke and e2e/arch.
-CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/smoke ./e2e/arch,$(filter $(TESTED), \
+# The race detector has nothing to watch in a package without goroutines and locks, nor in e2e/suites/usage/smoke and e2e/arch.
+CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/suites/usage/smoke ./e2e/arch,$(filter $(TESTED), \
   $(call foldersWith,^[[:space:]]*go |[.]Go[^A-Za-z]|"sync|synctest|AfterFunc|Parallel|testing[.]Short)))
 
 # runPackages keeps the output with the time of each test in a log, and prints the verdicts.
@@ -123,7 +123,7 @@ TIMES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/meshnode-tests/times.txt
 PROMISE_TIMES ?= $(dir $(TIMES))promise-times.txt
 
 test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
-	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/cmd/pool || exit; rm -f bin/$@.passed; \
 	{ bin/pool -times "$(TIMES)" -run '$(or $(value ONLY),.)' $(ARGS) $(SUITES) && touch bin/$@.passed; } | tee bin/$@.log; \
 	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
@@ -131,7 +131,7 @@ test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
 # The pool builds only those of the folders that have such a test.
 test-promises: ## the tests that docs/guarantees.md names for every change; as root
 	-@.ci/setup
-	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/cmd/pool || exit; rm -f bin/$@.passed; \
 	{ bin/pool -promises -times "$(PROMISE_TIMES)" $(ARGS) $(SUITES) $(TESTED) && touch bin/$@.passed; } | tee bin/$@.log; \
 	echo "the longest tests, of $(PROMISE_TIMES):"; head -n 20 "$(PROMISE_TIMES)"; \
 	.ci/check-skips .ci/allowed-skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
@@ -145,7 +145,7 @@ TIME ?= 3h
 
 test-long: ## the suites at full size for TIME (3h), unproven promises and the oldest passes first; as root
 	-@.ci/setup
-	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/cmd/pool || exit; rm -f bin/$@.passed; \
 	{ bin/pool -rotate $(TIME) -run '$(or $(value ONLY),.)' $(foreach suite,$(ROTATED),$(call suiteFolders,$(suite))) && \
 	  touch bin/$@.passed; } | tee bin/$@.log; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
@@ -159,7 +159,7 @@ test-%: ## the suite NAME at full size, as root; see docs/development.md
 	-@.ci/setup
 	@mkdir -p bin; rm -f bin/$@.passed
 	{ $(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS) && touch bin/$@.passed; } | tee bin/$@.log
-	@$(if $(IS_PARTIAL),echo "no pass is recorded with ARGS or for subtests",$(PLAIN) run -trimpath ./e2e/pool -record bin/$@.log)
+	@$(if $(IS_PARTIAL),echo "no pass is recorded with ARGS or for subtests",$(PLAIN) run -trimpath ./e2e/cmd/pool -record bin/$@.log)
 	@.ci/skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
 
 check: format lint ## formatting, vet and the linter
@@ -229,7 +229,7 @@ bench-logs: e2e/bench/node_modules/.package-lock.json
 	$(RUN_BENCH) -rounds 3 -count 1000000 $(ARGS) logs
 
 bench-services:
-	$(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=$(TIMEOUT) -v -run '^$$' -bench '^BenchmarkPostgres$$' -benchtime 15x ./e2e/services
+	$(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=$(TIMEOUT) -v -run '^$$' -bench '^BenchmarkPostgres$$' -benchtime 15x ./e2e/suites/apps/services
 
 sim: ## the balancing policy in simulation, into balancer/SIMULATION.md
 	$(GO) test ./balancer/sim -count=1 -timeout=60m -v -run '^TestWhole$$' -args -whole $(CURDIR)/balancer/SIMULATION.md

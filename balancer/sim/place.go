@@ -6,7 +6,7 @@ import (
 	"meshnode/balancer"
 )
 
-// answerLimit is how long a peer may take to answer, as in package proxy.
+// answerLimit is how long a peer may take to answer, as in package tcp.
 const answerLimit = 250 * time.Millisecond
 
 const app = "app"

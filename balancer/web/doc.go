@@ -1,5 +1,5 @@
 // Package web is the HTTP reverse proxy: it routes each request to a local worker or a peer node and streams bodies in both directions.
-// Package proxy, by contrast, balances whole connections. Both run on the event loops of package relay. This package opens no sockets; the
+// Package tcp, by contrast, balances whole connections. Both run on the event loops of package relay. This package opens no sockets; the
 // caller supplies client connections and a Dialer. A request that cannot be served gets an error status and a line of text.
 //
 // A shard holds all connection state of one event loop. An exchange is one request and its response. It holds a claim (a reservation in the

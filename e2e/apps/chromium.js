@@ -1,5 +1,5 @@
 'use strict';
-// Drives Chromium for package e2e/browser: each line of the input is [action, argument]. It exits with 1 if the page has thrown an error.
+// Drives Chromium for package e2e/support/browser: each line of the input is [action, argument]. It exits with 1 if the page has thrown an error.
 const { createInterface } = require('node:readline');
 const puppeteer = require('puppeteer-core');
 

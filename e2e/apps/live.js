@@ -1,5 +1,5 @@
 'use strict';
-// A site with WebSockets and event streams, for e2e/crowd. A message holds the event loop for MESSAGE_MS, a login for LOGIN_MS, and a page
+// A site with WebSockets and event streams, for e2e/support/crowd. A message holds the event loop for MESSAGE_MS, a login for LOGIN_MS, and a page
 // for PAGE_MS. It blocks without computing, so six workers behave as on six cores. Each message adds a byte to COUNT_FILE.
 // Like most apps, it has no handler for the stop signal, unless GRACEFUL is set.
 const fs = require('fs');

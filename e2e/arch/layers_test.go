@@ -2,6 +2,7 @@ package arch
 
 import (
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -22,8 +23,8 @@ var layers = [][]component{
 	{{"node/workers/..."}, {"node/monitor/..."}, {"node/databases/..."}, {"node/previews"}},
 	{{"node/copies/..."}, {"node/traffic/dataplane/..."}, {"node/traffic/visitors"}},
 	{{"node/cluster/..."}, {"node/workers/supervisor/..."}},
-	{{"node/traffic/address"}, {"node/common/bundle/..."}, {"node/common/evidence"}, {"node/workers/logs"}, {"node/traffic/nameserver"}, {"node/workers/reconcile"},
-		{"node/telemetry/..."}},
+	{{"node/traffic/address"}, {"node/common/bundle/..."}, {"node/common/evidence"}, {"node/workers/logs"},
+		{"node/traffic/nameserver"}, {"node/workers/reconcile"}, {"node/telemetry/..."}},
 	{{"node/common/secrets/..."}},
 	{{"node/common/appfile"}},
 	{{"node/common/api/..."}, {"node/common/config/...", "node/host/..."}, {"node/common/cron"}},
@@ -36,9 +37,10 @@ var upwardTestImports = map[string]string{
 	"balancer/tcp": "node/workers/supervisor/nodeipc", // a real Node.js worker
 }
 
-// findComponent returns the layer of a package and the index of its component there, or -1 twice.
+// findComponent returns the layer of a package and the index of its component there, or -1 twice. It looks from the bottom, because
+// a folder's package stands above those inside it that have a layer of their own.
 func findComponent(pkg string) (layer, index int) {
-	for layer, components := range layers {
+	for layer, components := range slices.Backward(layers) {
 		for index, c := range components {
 			if under(pkg, c) {
 				return layer, index

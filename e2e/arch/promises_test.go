@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/promises"
+	"meshnode/e2e/support/promises"
 )
 
 const (

@@ -381,7 +381,9 @@ var gauges = map[string]string{
 }
 
 // metricPrefixes lists the packages whose metrics do not begin with their name.
-var metricPrefixes = map[string]string{"node/workers/logs": "output"}
+var metricPrefixes = map[string]string{
+	"node/workers/logs": "output", "balancer/tcp": "proxy", "balancer/udp": "datagram", "mesh/peerport": "mux",
+}
 
 // kindSaid is what a comment says of a metric that has a column of its own.
 var kindSaid = regexp.MustCompile(`^(counter|gauge)(: |, )`)

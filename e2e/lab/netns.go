@@ -51,7 +51,7 @@ func Beside(t *testing.T) {
 	t.Parallel()
 }
 
-// While the command e2e/pool runs the tests that need the machine for themselves, it sets AloneVariable. A top-level test that calls
+// While the command e2e/cmd/pool runs the tests that need the machine for themselves, it sets AloneVariable. A top-level test that calls
 // Beside then skips itself with LeftForPool, and the command runs it later.
 const (
 	AloneVariable = "E2E_ALONE"

@@ -17,8 +17,8 @@ import (
 
 	"meshnode/e2e/bench/contender"
 	"meshnode/e2e/bench/front"
-	"meshnode/e2e/crowd"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/crowd"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/balancer/sim/traffic"
-	"meshnode/e2e/crowd"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/crowd"
 )
 
 var socketsLength = flag.Duration("sockets-length", 100*time.Second, "for how long BenchmarkSockets counts after its event")

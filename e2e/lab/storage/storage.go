@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/fixture"
 )
 
 // Server is SeaweedFS, an S3-compatible server, with the bucket and key of the manual.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // addressRounds makes t run alone and returns how often each fault is repeated.

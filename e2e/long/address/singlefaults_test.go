@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // maxOutage is the limit that docs/reference-traffic.md promises.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"meshnode/e2e/fixture"
+	"meshnode/e2e/support/fixture"
 )
 
 // runTXTHook runs txt.js through the script that the manual shows.

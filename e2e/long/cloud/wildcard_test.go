@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // zone is the fake DNS zone shop.test. Each file NAME=VALUE in dir is a TXT record. There is no SOA record, because some resolvers hide it.

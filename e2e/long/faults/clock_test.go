@@ -9,8 +9,8 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/clock"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 	"meshnode/node/common/api"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 var largestSize = flag.Int("servers", 50, "to how many servers TestLargeClusters grows, from 20 to 250")

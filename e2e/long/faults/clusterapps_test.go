@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 	"meshnode/node/common/api"
 )
 

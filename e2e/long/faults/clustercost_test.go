@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // settle is how long servers are left alone before they are looked at.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // TestDisks has the disks of a cluster of three be slow, full, cut off from power, damaged and emptied.

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // hostileHosts are the addresses in the client's place from which half-open clients come (count).

@@ -19,8 +19,8 @@ import (
 	"meshnode/e2e/bench/load"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/wire"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 	"meshnode/node/common/api"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/fixture"
 	"meshnode/node/common/api"
 )
 

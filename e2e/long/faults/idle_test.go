@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"meshnode/e2e/bench/load"
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // TestIdleConnections holds connections on which nothing happens at two servers at once. In mode port half as many: one that crosses from server to server

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // TestWorkersThatMisbehave has one server run a good app, beside one that ends at once whenever it is started, one that does not end when it is told to,

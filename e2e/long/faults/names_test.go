@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 )
 
 // TestNamesAreGone runs a cluster that was joined by a name, and has names not be answered any more: first for the servers that run, then for one that

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // A scheduled job with total: 1 runs a hundred times while its servers are killed, frozen and cut off. Runs on the majority's side never

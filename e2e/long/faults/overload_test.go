@@ -10,8 +10,8 @@ import (
 
 	"meshnode/e2e/bench/load"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 )
 
 // newLoadRunner returns a function that sends rate requests a second for a duration, with a client timeout of 15 s.

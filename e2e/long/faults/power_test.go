@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 )
 
 // powered is a cluster whose servers have disks of their own.

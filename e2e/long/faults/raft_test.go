@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 	"meshnode/mesh/peerport"
 	"meshnode/node/common/api"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // nextRelease builds a binary that differs in what a later release would: the version of the peers' protocol, and that of commands in the log.

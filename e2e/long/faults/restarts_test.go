@@ -16,7 +16,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/wire"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // anyDoor is a client that has the addresses of several servers, as a name with several addresses gives them, and takes the next where one does

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // TestDiskFullOfLogs has a worker print more than the disk of the logs can take, and then others fill what is left of that disk.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 )
 
 // sickDisk has every flush to the disk of one server fail for a while, of a follower and of the leader, while somebody changes the configuration.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // TestNobodyIsSentToAWorkerThatIsGone replaces all workers of three servers twenty times while clients come in at each of them, and compares who answers,

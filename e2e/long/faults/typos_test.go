@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 // typo is a mistake of somebody who types, and what he must read.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"meshnode/balancer/web/http2/wstest"
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // Ten thousand WebSockets on two servers stay open, and no request fails, during a reload, a scale, a certificate import, a new route and

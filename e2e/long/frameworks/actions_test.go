@@ -10,9 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/traffic"
 )
 
 var actionID = regexp.MustCompile(`ACTION_ID_([0-9a-f]+)`)

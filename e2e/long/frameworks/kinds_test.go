@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/registry"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/lab/registry"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/traffic"
 )
 
 // kind is a type of project, created by a framework's generator or from packages. Its page contains "first-text".

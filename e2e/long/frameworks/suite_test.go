@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/suite"
 )
 
 func TestMain(m *testing.M) { os.Exit(suite.MainLong(m, 35*time.Minute)) }

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/wire"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 const nodeHTTP2Client = `const c = require("http2").connect("https://" + process.env.IP, { rejectUnauthorized: false });

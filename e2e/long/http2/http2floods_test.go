@@ -13,8 +13,8 @@ import (
 	"golang.org/x/net/http2"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/suite"
+	"meshnode/e2e/support/traffic"
 )
 
 func http2Floods() map[string]suite.FloodStep {

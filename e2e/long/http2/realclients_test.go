@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 const javaUpload = `import java.net.http.*;

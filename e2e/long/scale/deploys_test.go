@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/traffic"
 )
 
 // diskMB returns a folder's disk usage. Shared blocks are counted once per file.

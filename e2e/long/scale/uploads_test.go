@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
-	"meshnode/e2e/traffic"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/traffic"
 )
 
 const uploadCounter = `require('http').createServer((q, s) => s.end(require('fs').readdirSync('uploads').length + ' files')).listen(%d)`

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/installed"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // ledger is what the workers of testdata/table have written.

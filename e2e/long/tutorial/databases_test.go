@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/lab/machines"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 const ordersApp = `const fs = require('fs'), pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })

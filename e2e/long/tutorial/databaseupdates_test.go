@@ -3,9 +3,9 @@ package tutorial
 import (
 	"testing"
 
-	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab/machines"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 func TestPostgresIsUpdatedUnderWrites(t *testing.T) {

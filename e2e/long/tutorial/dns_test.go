@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
-	"meshnode/e2e/internet"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/lab/internet"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/suite"
 )
 
 // The page reports how long it took to load. With ?tab it goes on asking its server, and reports each longer gap between two answers.

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
-	"meshnode/e2e/intruder"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/intruder"
 )
 
 // preIsolationRelease is the last version whose tutorial runs all apps as the node's user.

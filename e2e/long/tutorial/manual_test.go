@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 // This file tests commands from other pages of the manual that need the tutorial's setup: systemd, and a shop with a database.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
+	"meshnode/e2e/lab/machines"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 func (w *world) passSecond() time.Time {

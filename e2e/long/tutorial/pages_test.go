@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/manual"
+	"meshnode/e2e/support/fixture"
+	"meshnode/e2e/support/manual"
 )
 
 // readerSteps says what the reader does for each command that begins with a key, where typing it on the laptop is not all.

@@ -1,6 +1,6 @@
 package tutorial
 
-import "meshnode/e2e/machines"
+import "meshnode/e2e/lab/machines"
 
 // expectOnlyPublicPorts tries every TCP port of the database's server from the laptop.
 func (w *world) expectOnlyPublicPorts() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 const redisLimit = machines.RedisFailoverLimit

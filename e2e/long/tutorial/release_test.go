@@ -5,15 +5,15 @@ import (
 	"path/filepath"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/lab/machines"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 // findRecording returns the folder with a release's recorded data.
 func findRecording(t *testing.T, commit string) string {
-	return lab.Path(t, filepath.Join("e2e/compat/testdata", commit[:7]))
+	return lab.Path(t, filepath.Join("e2e/suites/servers/compat/testdata", commit[:7]))
 }
 
 // openShopOfRelease leaves a shop with one order and one session, replicas, and a backup in a bucket.

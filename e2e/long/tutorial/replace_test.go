@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 // The context's first server dies under load with an app's files, and is replaced as docs/servers.md says.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 const (

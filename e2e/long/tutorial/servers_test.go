@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/clock"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 const addAll = "meshnode server add root@web-1 root@web-2 root@web-3"

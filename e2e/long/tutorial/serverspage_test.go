@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 // machine is what a test needs to destroy a server, and to boot an empty one in its place.

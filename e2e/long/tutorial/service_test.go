@@ -3,9 +3,9 @@ package tutorial
 import (
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 // servesDirectly holds a connection open, and succeeds if a worker has accepted it without the node.

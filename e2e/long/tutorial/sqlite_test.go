@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
 )
 
 func TestRowsOfSQLiteReachPostgreSQL(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/fixture"
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
+	"meshnode/e2e/support/fixture"
 	"meshnode/node/common/api"
 )
 

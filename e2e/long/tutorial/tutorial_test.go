@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 func TestTutorial(t *testing.T) {

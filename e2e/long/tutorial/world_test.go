@@ -3,7 +3,7 @@ package tutorial
 import (
 	"testing"
 
-	"meshnode/e2e/machines"
+	"meshnode/e2e/lab/machines"
 )
 
 const (

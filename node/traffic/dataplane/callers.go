@@ -23,7 +23,7 @@ func newLoopbackListener(host string, port int) listener {
 	return listener{listenKey: listenKey{loopbackApp, key}, listenCall: listenCall{host: host, port: port}}
 }
 
-// callerRouter passes a connection from this server to the caller's own site. It implements proxy.CallerRouter.
+// callerRouter passes a connection from this server to the caller's own site. It implements tcp.CallerRouter.
 type callerRouter struct {
 	config func() *spec.Cluster
 	// findUser returns the user that an app would run as here, and prepares nothing.

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"meshnode/e2e/support/fixture"
+)
+
+// rotationTrial is a rotation whose tests note their names and flags when they run.
+type rotationTrial struct {
+	t        *testing.T
+	dir      string
+	tests    []test
+	promised promised
+	recorded *history
+}
+
+func newRotationTrial(t *testing.T) *rotationTrial {
+	t.Helper()
+	dir := t.TempDir()
+	recorded, err := readHistory(filepath.Join(dir, "passes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &rotationTrial{t: t, dir: dir, recorded: recorded}
+}
+
+func (r *rotationTrial) add(name, script string, last entry) test {
+	r.t.Helper()
+	added := newTest(r.t, name, `case "$*" in *-long*) echo `+name+" >>"+r.dir+"/ran;; esac; "+script)
+	r.tests = append(r.tests, added)
+	err := r.recorded.save(added, last)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return added
+}
+
+// run starts from the history's file, as a new process does, and reads that file again at the end.
+func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, failure error) {
+	r.t.Helper()
+	r.reread()
+	var out strings.Builder
+	run := rotation{limit: limit, commit: "abc", resultsPage: r.dir + "/results", promised: r.promised, history: r.recorded,
+		report: &report{out: &out}}
+	failure = run.run(r.t.Context(), r.tests)
+	r.reread()
+	names, err := os.ReadFile(r.dir + "/ran")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return strings.Fields(string(names)), out.String(), failure
+}
+
+func (r *rotationTrial) reread() {
+	r.t.Helper()
+	var err error
+	r.recorded, err = readHistory(r.recorded.path)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func printVerdict(verdict, name string) string {
+	return "echo '--- " + verdict + ": " + name + " (0.00s)'"
+}
+
+func TestRotationBeginsWithTheOldestPass(t *testing.T) {
+	r := newRotationTrial(t)
+	old := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	r.add("Recent", printVerdict("PASS", "Recent"), entry{passed: old.AddDate(0, 1, 0), commit: "b"})
+	failing := r.add("Failing", printVerdict("FAIL", "Failing")+"; exit 1", entry{passed: old, commit: "a"})
+	r.add("TooLong", printVerdict("PASS", "TooLong"), entry{took: 2 * time.Hour})
+	skipped := r.add("Skipped", printVerdict("SKIP", "Skipped"), entry{})
+	fresh := r.add("New", printVerdict("PASS", "New"), entry{})
+	ran, output, err := r.run(time.Hour)
+	if !slices.Equal(ran, []string{"Skipped", "New", "Failing", "Recent"}) || err == nil || !strings.Contains(output, "1 did not fit") {
+		t.Errorf("ran %v, %v:\n%s", ran, err, output)
+	}
+	if r.recorded.find(fresh).commit != "abc" || !r.recorded.find(failing).passed.Equal(old) || !r.recorded.find(skipped).passed.IsZero() {
+		t.Errorf("only a pass may be recorded as one: %v", r.recorded.entries)
+	}
+}
+
+func TestRotationBeginsWithPromisesThatHaveNeverPassed(t *testing.T) {
+	r := newRotationTrial(t)
+	r.promised = promised{eachChange: []string{"Short"}, fullSize: []string{"Shown", "Unshown"}}
+	r.add("Shown", printVerdict("PASS", "Shown"), entry{passed: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), commit: "a"})
+	for _, name := range []string{"Other", "Short", "Unshown"} {
+		r.add(name, printVerdict("PASS", name), entry{})
+	}
+	ran, output, err := r.run(time.Hour)
+	if !slices.Equal(ran, []string{"Unshown", "Short", "Other", "Shown"}) || err != nil {
+		t.Errorf("ran %v, %v:\n%s", ran, err, output)
+	}
+}
+
+func TestOnlyWholePassesOfALogCount(t *testing.T) {
+	tests, times := parsePasses(`--- PASS: TestSerial (3.00s)
+    --- PASS: TestSerial/a (1.00s)
+--- FAIL: TestBroken (1.00s)
+    --- PASS: TestBroken/a (1.00s)
+    --- PASS: TestQuoted (1.00s)
+--- SKIP: TestSkipped (0.00s)
+FAIL	meshnode/e2e/long/a	5.000s
+--- PASS: TestParallel (0.00s)
+    --- PASS: TestParallel/a (2.00s)
+    --- PASS: TestParallel/b (2.50s)
+ok  	meshnode/e2e/a	2.500s
+`)
+	want := map[test]time.Duration{
+		{suite: "e2e/long/a", name: "TestSerial"}: 3 * time.Second,
+		{suite: "e2e/a", name: "TestParallel"}:    4500 * time.Millisecond,
+	}
+	if len(tests) != len(want) || !maps.Equal(times, want) {
+		t.Errorf("got %v with %v", tests, times)
+	}
+}
+
+func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
+	r := newRotationTrial(t)
+	page := fixture.WriteFile(t, r.dir+"/results", "0 lost")
+	endless := r.add("Endless", "echo failed >"+page+"; exec sleep 1000", entry{})
+	r.add("Next", printVerdict("PASS", "Next"), entry{})
+	ran, output, _ := r.run(2 * time.Second)
+	last := r.recorded.find(endless)
+	if !slices.Equal(ran, []string{"Endless"}) || strings.Contains(output, "FAIL") || !last.passed.IsZero() || last.took < time.Second {
+		t.Errorf("ran %v, recorded %v:\n%s", ran, last, output)
+	}
+	results, err := os.ReadFile(page)
+	if string(results) != "0 lost" {
+		t.Errorf("the page of results has %q, %v", results, err)
+	}
+}
+
+func TestDamagedHistoryNamesItsLine(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "passes")
+	err := os.WriteFile(path, []byte(historyHeader+"<<<<<<< HEAD\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = readHistory(path)
+	if err == nil || !strings.Contains(err.Error(), path+":2: ") {
+		t.Errorf("got %v", err)
+	}
+}

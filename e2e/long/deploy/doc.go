@@ -1,2 +1,0 @@
-// Package deploy tests how fast empty servers receive apps with packages of npm.
-package deploy

@@ -1,4 +1,0 @@
-// Package promises reads the table of docs/guarantees.md. e2e/arch checks the tests that it names, and e2e/pool runs them.
-//
-// Concurrency: it keeps no state.
-package promises
