@@ -41,8 +41,8 @@ linters:
       - { text: "^exported: comment on exported (const Self|type Speeds)", linters: [revive] } # they begin with the name and a mark
       # These variables are constants in all but name, or belong to tests.
       - { path: _test\.go$|^e2e/, linters: [gochecknoglobals] }
-      - { path: ^node/common/api/findings/(apps|databases|requests|servers)\.go$, linters: [gochecknoglobals] }
-      - { path: /metrics\.go$|^node/common/api/operations\.go$, linters: [gochecknoglobals], source: '= [^(]+{|bridgeOnce' }
+      - { path: ^node/portable/api/findings/(apps|databases|requests|servers)\.go$, linters: [gochecknoglobals] }
+      - { path: /metrics\.go$|^node/portable/api/operations\.go$, linters: [gochecknoglobals], source: '= [^(]+{|bridgeOnce' }
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

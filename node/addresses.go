@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/privilege"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/address"
 )
 

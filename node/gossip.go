@@ -9,7 +9,7 @@ import (
 	"meshnode/balancer"
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api/feature"
 	"meshnode/node/traffic/visitors"
 )
 

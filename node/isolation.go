@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"meshnode/node/common/config"
 	"meshnode/node/host/isolation"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

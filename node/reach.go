@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api/feature"
 	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )

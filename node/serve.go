@@ -9,9 +9,9 @@ import (
 	"syscall"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/control/doctor"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"
 )

@@ -14,7 +14,7 @@ import (
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/cluster/leader"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/certs"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store"

@@ -9,8 +9,8 @@ import (
 
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // lingerLimit is how long a node that was replaced by another binary carries the connections that cross it to their end.

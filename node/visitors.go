@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/visitors"
 )
 

@@ -10,10 +10,10 @@ import (
 )
 
 // sharedWithClient are the packages of the node, the mesh and the store that the portable client may import.
-var sharedWithClient = []string{"node/common/api", "node/common/bundle/...", "node/common/config/...", "node/workers/reconcile", "node/host/processes/tool", "node/host/rights",
-	"node/common/api/connlimit", "node/common/appfile", "node/common/cron", "node/common/secrets/...", "node/common/text/...", "node/host/stat",
+var sharedWithClient = []string{"node/portable/api", "node/portable/bundle/...", "node/portable/config/...", "node/workers/reconcile", "node/host/processes/tool", "node/host/rights",
+	"node/portable/api/connlimit", "node/portable/appfile", "node/portable/cron", "node/portable/secrets/...", "node/portable/text/...", "node/host/stat",
 	"node/host/processes/cgroup", "node/host/processes/privilege", "node/host/dns", "mesh/admit", "mesh/peerport", "mesh/tlsconn",
-	"node/common/api/feature", "node/common/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "store/tick",
+	"node/portable/api/feature", "node/portable/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "store/tick",
 	"balancer/stats"}
 
 const maxClientModules = 27

@@ -17,7 +17,7 @@ func TestManualListsEachFinding(t *testing.T) {
 		t.Fatal(err)
 	}
 	each(tree, code, func(f source, c *ast.CompositeLit) {
-		if fmt.Sprint(c.Type) != "Kind" || f.dir != "node/common/api/findings" {
+		if fmt.Sprint(c.Type) != "Kind" || f.dir != "node/portable/api/findings" {
 			return
 		}
 		if word, ok := literal(c.Elts[0]); ok && !regexp.MustCompile(fmt.Sprintf("`%s` [|].*`%s`", c.Elts[1], word)).Match(manual) {

@@ -23,12 +23,12 @@ var layers = [][]component{
 	{{"node/workers/..."}, {"node/monitor/..."}, {"node/databases/..."}, {"node/previews"}},
 	{{"node/copies/..."}, {"node/traffic/dataplane/..."}, {"node/traffic/visitors"}},
 	{{"node/cluster/..."}, {"node/workers/supervisor/..."}},
-	{{"node/traffic/address"}, {"node/common/bundle/..."}, {"node/common/evidence"}, {"node/workers/logs"},
+	{{"node/traffic/address"}, {"node/portable/bundle/..."}, {"node/portable/evidence"}, {"node/workers/logs"},
 		{"node/traffic/nameserver"}, {"node/workers/reconcile"}, {"node/telemetry/..."}},
-	{{"node/common/secrets/..."}},
-	{{"node/common/appfile"}},
-	{{"node/common/api/..."}, {"node/common/config/...", "node/host/..."}, {"node/common/cron"}},
-	{{"node/common/text/..."}},
+	{{"node/portable/secrets/..."}},
+	{{"node/portable/appfile"}},
+	{{"node/portable/api/..."}, {"node/portable/config/...", "node/host/..."}, {"node/portable/cron"}},
+	{{"node/portable/text/..."}},
 	{{"mesh/..."}, {"balancer/..."}, {"store/..."}},
 }
 

@@ -22,7 +22,7 @@ var faults = []fault{
 	{"import from above", "node/traffic/dataplane/files/a.go", "package files\nimport _ \"meshnode/node/workers\"\n",
 		checkLayers, "may not import"},
 	{"import from below", "node/workers/a.go", "package workers\nimport _ \"meshnode/node/traffic/dataplane/files\"\n", checkLayers, ""},
-	{"test library in code", "node/common/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n",
+	{"test library in code", "node/portable/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n",
 		checkConfinedImports, "for tests"},
 	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports,
 		"replaced by changing one package"},

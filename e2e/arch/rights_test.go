@@ -10,7 +10,7 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 // untrustedPathPackages are packages that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
 var untrustedPathPackages = []string{"node/traffic/dataplane/files", "node/workers/supervisor", "node/workers/logs", "node/workers/supervisor/globs",
-	"node/workers/supervisor/policy", "node/traffic/dataplane", "node/workers/delivery", "node/workers/appdata", "node/common/bundle"}
+	"node/workers/supervisor/policy", "node/traffic/dataplane", "node/workers/delivery", "node/workers/appdata", "node/portable/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
 var fileCalls = map[string][]string{
@@ -25,10 +25,10 @@ var fileCalls = map[string][]string{
 // fileCallExceptions are the files of these packages that may: what they open no other user can change, or they have taken that user's
 // rights before.
 var fileCallExceptions = map[string]string{
-	"node/common/bundle/store.go":            "pieces in the data folder",
-	"node/common/bundle/reuse.go":            "below an os.Root, without following links, and only the inodes that the ledger names",
-	"node/common/bundle/stamp.go":            "ledgers in the data folder, and the cache of the user who deploys",
-	"node/common/bundle/unpack.go":           "a new folder that its user does not have yet",
+	"node/portable/bundle/store.go":          "pieces in the data folder",
+	"node/portable/bundle/reuse.go":          "below an os.Root, without following links, and only the inodes that the ledger names",
+	"node/portable/bundle/stamp.go":          "ledgers in the data folder, and the cache of the user who deploys",
+	"node/portable/bundle/unpack.go":         "a new folder that its user does not have yet",
 	"node/traffic/dataplane/former.go":       "marks in the data folder",
 	"node/traffic/dataplane/unixsockets.go":  "within User.Do",
 	"node/workers/delivery/retire.go":        "folders of releases, whose parents are the node's",

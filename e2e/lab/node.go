@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Node is a meshnode process on a host, over its restarts.

@@ -7,7 +7,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 type clientPool struct {

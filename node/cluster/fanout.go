@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // StallTimeout is how long a silent server keeps its open connections and its workers. Hosts pause their machines for seconds during

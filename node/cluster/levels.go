@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 )
 
 // Level returns the level that all servers, up or down, are known to have.

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Transfer streams to or from a peer. It gives up once gossip reports the peer down, which is long before the stream would fail.

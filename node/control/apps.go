@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/traffic/dataplane/passwords"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/api"
 	"meshnode/node/control/audit"
+	"meshnode/node/portable/api"
 )
 
 func TestKeeperFetchesEachEntryOnce(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"filippo.io/age"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/capacity"
 	"meshnode/node/monitor/history"
+	"meshnode/node/portable/api"
 )
 
 func (c *overview) estimateCapacity(reports map[string]api.LocalStatus) *api.Capacity {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
 	"meshnode/node/control/audit"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // clocksApart is how far the clocks of two servers may be apart before that is worth a word: what is asked of a server may take half a second.

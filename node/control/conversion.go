@@ -10,8 +10,8 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/assets"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // handleMoveData runs a step of "meshnode data move" on the server that the request names.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

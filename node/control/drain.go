@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

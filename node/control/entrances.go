@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -3,7 +3,7 @@ package control
 import (
 	"context"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.ExplainQuery) (api.Explanation, error) {

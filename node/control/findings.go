@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/host/processes/cgroup"
 	"meshnode/node/monitor"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 

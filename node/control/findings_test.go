@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 func TestFindingsAreMergedAndRanked(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // silenceTimeout limits the wait for an unresponsive server. A server that has just died still counts as up for a second or two.

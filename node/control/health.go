@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/health"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Bounds of what is held back to be put into order.

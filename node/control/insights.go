@@ -11,12 +11,12 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/events"
 	"meshnode/node/monitor/notify"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

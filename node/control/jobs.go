@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/cron"
 	"meshnode/node/monitor/events"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/cron"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

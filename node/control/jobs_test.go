@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

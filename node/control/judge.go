@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/monitor/health"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // troubledReports has a finding of each source that needs no database.

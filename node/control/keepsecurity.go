@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/assets"
 	"meshnode/store/spec"

@@ -8,7 +8,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // ErrLeaveRequested is the shutdown cause after a remote request to leave. The node must still drain and call Depart.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestServerWithoutASuccessorStays(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 )
 
 const newestFeature = feature.Feature(feature.Current)

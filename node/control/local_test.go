@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/secrets"
 	prints "meshnode/node/workers/logs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Times of following a log over the cluster.

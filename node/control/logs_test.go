@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	prints "meshnode/node/workers/logs"
 )
 

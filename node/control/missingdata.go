@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/evidence"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/appdata"
 	prints "meshnode/node/workers/logs"
 	"meshnode/node/workers/supervisor"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

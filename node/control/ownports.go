@@ -1,8 +1,8 @@
 package control
 
 import (
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 

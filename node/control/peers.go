@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 )

@@ -13,8 +13,8 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 )
 
 // withPeer returns a server without a configuration. Its only peer, h1, serves these routes on loopback.

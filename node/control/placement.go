@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/health"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/databases"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

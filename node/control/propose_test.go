@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

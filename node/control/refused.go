@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

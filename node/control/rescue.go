@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/copies/hourly"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

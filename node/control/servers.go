@@ -12,7 +12,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

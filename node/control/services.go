@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

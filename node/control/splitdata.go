@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

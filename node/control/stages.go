@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/secrets"
 	"meshnode/node/databases"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

@@ -3,7 +3,7 @@ package control
 import (
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

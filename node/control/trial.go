@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/sitecheck"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/sitecheck"
 	"meshnode/store/spec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // settleSeconds is how long a node and a worker must have run before the one should know of the other.

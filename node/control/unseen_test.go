@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestServerThatGossipHasNotMet(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 )
 

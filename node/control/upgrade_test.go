@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestUpgradeRefusesWhatIsNoMeshnode(t *testing.T) {

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/events"
 	"meshnode/node/monitor/history"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers"
 	"meshnode/node/workers/supervisor"

@@ -14,7 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/host/pipe"
+	"meshnode/node/portable/api"
 )
 
 // The actions of api.OpLocalCopy.

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

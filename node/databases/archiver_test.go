@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/archive"
+	"meshnode/node/portable/api"
 )
 
 // newArchivedShop returns a cluster whose first server has the shop, and has begun its archive.

@@ -8,9 +8,9 @@ import (
 	"io"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 const (

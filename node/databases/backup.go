@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/host/pipe"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // shrunkNights is for how long a dump that has shrunk is a finding.

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 )
 
 // fakeHold is the limit of a fake instance's slots.

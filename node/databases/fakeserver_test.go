@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/databases/bucket"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // interruptEverywhere runs the command once for each of its calls, which fails, with and without its effect.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/bucket"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 )
 
 const maxOperations = 32

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

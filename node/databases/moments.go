@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
+	"meshnode/node/portable/api"
 )
 
 // bucketFolder is a cluster's folder for copies. Its name keeps it apart from the sets.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/bucket"
+	"meshnode/node/portable/api"
 )
 
 func readIndex(ctx context.Context, b objectStore, set string) (index setIndex, _ error) {

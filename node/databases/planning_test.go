@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 func TestDecideSwitchover(t *testing.T) {

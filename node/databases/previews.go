@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

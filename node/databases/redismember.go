@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/sentinel"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

@@ -3,9 +3,9 @@ package databases
 import (
 	"context"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
 	"meshnode/node/databases/sentinel"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 )
 
 // Each Redis has its replica set in its own record.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/sentinel"
+	"meshnode/node/portable/api"
 	"meshnode/store/tick"
 )
 

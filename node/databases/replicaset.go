@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

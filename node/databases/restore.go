@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/pipe"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // successionTime is for how long a cluster must be alone in a bucket before it counts as the successor of the others.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestRehearsalIsNeverTakenForProduction(t *testing.T) {

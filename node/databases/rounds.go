@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

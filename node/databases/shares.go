@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

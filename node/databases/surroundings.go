@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/engine"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/tick"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/tick"
 )
 

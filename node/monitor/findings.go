@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // minSlowShare is the share of an app's requests that must be slow cluster-wide, so that one quiet server cannot raise a warning.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // trafficOf returns 30 seconds of traffic in which every request took the same time.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"meshnode/balancer/tcp/sockdiag"
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
 )
 
 const (

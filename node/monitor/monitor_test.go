@@ -8,7 +8,7 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/balancer/tcp/sockdiag"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

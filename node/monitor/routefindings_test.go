@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // simulateSite sends an hour of requests to three servers, with a deploy in the middle. It returns the first finding about routes, and

@@ -10,8 +10,8 @@ import (
 	"meshnode/balancer/stats"
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/history"
+	"meshnode/node/portable/api"
 )
 
 // maxTroubled limits how many troubled (failing or slow) routes per app are included in a status report.

@@ -7,11 +7,11 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
 	"meshnode/node/host/load"
 	"meshnode/node/monitor/capacity"
 	"meshnode/node/monitor/history"
 	"meshnode/node/monitor/slowness"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"

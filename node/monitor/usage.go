@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/cgroup"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/monitor/capacity"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/balancer/tcp/sockdiag"
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
 )
 
 const (

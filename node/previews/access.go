@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // guardDisk ends a preview that holds more of a nearly full disk than is left. A deploy brings a preview back, whereas a full disk

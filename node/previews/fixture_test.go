@@ -11,8 +11,8 @@ import (
 
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

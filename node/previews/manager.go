@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

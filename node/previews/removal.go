@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 	"meshnode/store/tick"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"meshnode/node/common/api/connlimit"
+	"meshnode/node/portable/api/connlimit"
 )
 
 // maxConns bounds the connections to -http that are open at once (count).

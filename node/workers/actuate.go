@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/reconcile"
 	"meshnode/node/workers/supervisor"

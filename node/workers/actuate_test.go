@@ -11,7 +11,7 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
 	"meshnode/node/workers/logs"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/common/cron"
+	"meshnode/node/portable/cron"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

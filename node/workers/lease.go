@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/common/evidence"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/evidence"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/logs"
 	"meshnode/node/workers/supervisor"

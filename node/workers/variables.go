@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/common/text/packagejson"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/text/packagejson"
 )
 
 const maxManifestBytes = 1 << 20

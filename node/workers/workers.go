@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/assets"

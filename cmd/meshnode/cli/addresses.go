@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const takeoverTimeout = 3 * time.Second

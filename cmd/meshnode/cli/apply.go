@@ -10,8 +10,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func auditVerb() verb {

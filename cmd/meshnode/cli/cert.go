@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
-	"meshnode/node/common/config/certfile"
-	"meshnode/node/common/text/plaintext"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
+	"meshnode/node/portable/config/certfile"
+	"meshnode/node/portable/text/plaintext"
 )
 
 const maxCertFileBytes = 256 << 10

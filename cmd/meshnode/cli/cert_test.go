@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestCert(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,9 +11,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/deploy/release"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 func completionVerb() verb {

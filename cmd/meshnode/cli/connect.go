@@ -14,9 +14,9 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // target holds the flags by which a verb finds its node, and how it prints.

@@ -16,8 +16,8 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // contextFlags holds the flags of "meshnode context". A context is a saved, named set of addresses and credentials for a cluster.

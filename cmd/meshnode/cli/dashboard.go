@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/dashboard"
 	"meshnode/cmd/meshnode/display/top"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // withSource calls do with a dashboard data source and its first snapshot, so an unreachable cluster fails before any UI starts.

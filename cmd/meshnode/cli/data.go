@@ -16,7 +16,7 @@ import (
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -13,8 +13,8 @@ import (
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

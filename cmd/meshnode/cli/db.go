@@ -15,10 +15,10 @@ import (
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

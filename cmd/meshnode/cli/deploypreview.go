@@ -10,9 +10,9 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

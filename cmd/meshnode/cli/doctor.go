@@ -15,8 +15,8 @@ import (
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // doctorTimeout limits the whole diagnosis. A node finishes sooner, even if its peers do not respond.

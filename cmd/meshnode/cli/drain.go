@@ -13,8 +13,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )

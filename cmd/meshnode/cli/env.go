@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

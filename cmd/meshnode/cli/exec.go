@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func execVerb() verb {

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"net/netip"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func explainVerb() verb {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

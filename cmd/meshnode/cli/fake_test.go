@@ -21,10 +21,10 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

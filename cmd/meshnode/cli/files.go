@@ -4,7 +4,7 @@ import (
 	"flag"
 
 	"meshnode/cmd/meshnode/deploy/release"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 // fileFlags are the flags that say what is taken of an app file.

@@ -16,8 +16,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 type flagGroup struct {

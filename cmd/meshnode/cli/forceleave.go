@@ -6,7 +6,7 @@ import (
 	"flag"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func forceLeaveVerb() verb {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 func helpVerb() verb {

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 // The help of start and run begins with the common flags and lists every flag once, in its group.

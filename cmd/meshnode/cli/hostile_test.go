@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // hostile holds terminal control sequences and other fragments that can disguise a line of output.

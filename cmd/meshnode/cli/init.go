@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -13,9 +13,9 @@ import (
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

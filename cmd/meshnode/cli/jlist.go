@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // jlistVerb defines "meshnode jlist", PM2's name for list -json. It adds the PM2 fields that existing scripts expect.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

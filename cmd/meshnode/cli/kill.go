@@ -8,7 +8,7 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func killVerb() verb {

@@ -10,7 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func leaveVerb() verb {

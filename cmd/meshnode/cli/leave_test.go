@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func listVerb() verb {

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 )
 
 const defaultLogLines = 15

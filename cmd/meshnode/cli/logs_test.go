@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestLinesThatLogsAsksFor(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

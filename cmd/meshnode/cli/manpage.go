@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 // manPage renders the whole help in man(7) format. It omits the date, so the page is reproducible for a version.

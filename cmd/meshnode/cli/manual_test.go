@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 var (

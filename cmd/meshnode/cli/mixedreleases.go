@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // formatMixedReleases lists which servers run which release, for apps that run more than one. Lines wrap at width columns.

@@ -11,7 +11,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/release"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

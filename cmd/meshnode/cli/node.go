@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

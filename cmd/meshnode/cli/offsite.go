@@ -12,7 +12,7 @@ import (
 	"meshnode/cmd/meshnode/database"
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

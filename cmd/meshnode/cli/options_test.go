@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func flushVerb() verb {

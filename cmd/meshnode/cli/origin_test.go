@@ -10,8 +10,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store/spec"
 )
 

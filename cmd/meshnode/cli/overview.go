@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 type commandGroup struct{ title, names string }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // pipeListener hands connections to a server without a network, so that a test can run in fake time.

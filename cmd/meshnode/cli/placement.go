@@ -10,8 +10,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )

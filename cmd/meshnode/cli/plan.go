@@ -5,7 +5,7 @@ import (
 	"flag"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func planVerb() verb {

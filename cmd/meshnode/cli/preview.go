@@ -12,10 +12,10 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

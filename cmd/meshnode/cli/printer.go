@@ -9,7 +9,7 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // printer prints the progress and outcome of a rollout. It implements rollout.Observer.

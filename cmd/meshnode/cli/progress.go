@@ -6,7 +6,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"flag"
 
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func promoteVerb() verb {

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func purgeVerb() verb {

@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // recoverLimit is how long the node may take to start anew and to become the leader: its own limits add up to less.

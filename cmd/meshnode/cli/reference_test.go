@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
 )
 
 // The tables in docs/reference.md match the program's flags and app file keys; -update regenerates them.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/plaintext"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/plaintext"
 )
 
 // restoreFrom restores a file, or a backup in a bucket.

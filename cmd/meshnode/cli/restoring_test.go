@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func rollbackVerb() verb {

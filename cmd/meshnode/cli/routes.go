@@ -14,7 +14,7 @@ import (
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/display/top"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

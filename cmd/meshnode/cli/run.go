@@ -4,8 +4,8 @@ import (
 	"context"
 	"flag"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

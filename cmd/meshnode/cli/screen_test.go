@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // crowded returns a cluster with long names and many problems.

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/secrets"
-	"meshnode/node/common/text/plaintext"
+	"meshnode/node/portable/secrets"
+	"meshnode/node/portable/text/plaintext"
 )
 
 // secretFileFlag turns -secret-env @FILE into one -secret-env NAME=value for each variable of the file.

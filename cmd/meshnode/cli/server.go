@@ -20,9 +20,9 @@ import (
 	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 const forwardedNodeFlags = "zone temporary tag node advertise bind no-workers weight cores app-bind http direct no-preload log-level " +

@@ -11,7 +11,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/screen"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -13,8 +13,8 @@ import (
 	"meshnode/cmd/meshnode/database"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 )
 
 func snapshotVerb() verb {

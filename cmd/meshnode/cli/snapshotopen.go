@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // openSnapshot opens a file with the keys, or else by the node. client may be nil.

@@ -12,8 +12,8 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 )
 
 // saveResult is the result of snapshot save -json.

@@ -16,9 +16,9 @@ import (
 	"filippo.io/age"
 
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -19,9 +19,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/restore"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

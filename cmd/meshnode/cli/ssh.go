@@ -10,7 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 func newSSHContext(name, addr string) (*namedContext, error) {

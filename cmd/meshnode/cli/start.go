@@ -14,8 +14,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
 	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
 )
 
 const bootTime = 2 * time.Minute // of one call of systemctl: a node may be asked to stop

@@ -10,8 +10,8 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/top"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

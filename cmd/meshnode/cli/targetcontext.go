@@ -15,9 +15,9 @@ import (
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // nodeLocator, stored in console.places, holds the default locations in which a command looks for a node, and the means to connect.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // tokenFlags are the flags of the verb token.

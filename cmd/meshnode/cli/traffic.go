@@ -8,7 +8,7 @@ import (
 
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/top"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func formatTrafficTable(apps []api.AppStatus, width int) string {

@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // noteUnheard says which servers have not contributed to what a command prints.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func statusWithSilentServer() api.Route {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // upgradeLimit is how long the node may take to change over: its own limits add up to less.

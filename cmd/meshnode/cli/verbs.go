@@ -14,9 +14,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

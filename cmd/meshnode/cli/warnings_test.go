@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func (f *fakeNode) look(context.Context, api.Request, api.LookRequest) ([]api.Look, error) {

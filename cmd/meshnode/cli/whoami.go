@@ -6,7 +6,7 @@ import (
 	"flag"
 	"fmt"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func whoamiVerb() verb {

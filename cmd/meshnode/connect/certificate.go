@@ -13,7 +13,7 @@ import (
 // Certificate describes an operator's client certificate.
 type Certificate struct {
 	Name    string // operator name
-	Role    string // one of the roles defined in node/common/api
+	Role    string // one of the roles defined in node/portable/api
 	Expires time.Time
 }
 

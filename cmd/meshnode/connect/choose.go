@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // headStart is how long a server may be silent before the next is tried beside it.

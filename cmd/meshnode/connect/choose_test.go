@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // openFake acts as the address says.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 // Dialer opens a connection to a node's control API.

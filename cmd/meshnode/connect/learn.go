@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const maxFound = 5

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/yamux"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // RelayCommand is the hidden subcommand that a Tunnel runs on the server over SSH.

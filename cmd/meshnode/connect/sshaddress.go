@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // SSHPrefix is the URL scheme of SSH addresses.

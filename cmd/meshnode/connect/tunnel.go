@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // TunnelOptions configures NewTunnel.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

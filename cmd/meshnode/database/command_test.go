@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/apitest"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/apitest"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

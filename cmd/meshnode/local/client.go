@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // HasNode reports whether this build can run a node.

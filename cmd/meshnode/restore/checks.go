@@ -8,8 +8,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

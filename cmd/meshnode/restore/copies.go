@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 )
 
 // ErrOtherKey means that none of the keys opens a snapshot.

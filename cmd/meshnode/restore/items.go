@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

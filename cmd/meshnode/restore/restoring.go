@@ -11,8 +11,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/database"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -12,9 +12,9 @@ import (
 	"os"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

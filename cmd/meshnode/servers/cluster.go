@@ -15,7 +15,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Options configures Open.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // ListInstallers returns, by node name, a function for each member that sets up a database there.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

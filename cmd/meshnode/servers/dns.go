@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 )
 
 // ListHosts returns the sorted, unique domain names of the apps' sites.

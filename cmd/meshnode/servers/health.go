@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // servingTimeout is how long a server may take to join, fetch its apps and start them.

@@ -15,7 +15,7 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // shellCommand is a remote loop that runs only input lines starting with "meshnode-run", so a password that sudo leaves unread is never

@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"meshnode/cmd/meshnode/servers/setup"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // resetFormerMembers makes new servers of the named ones that the cluster has removed, or that have one of its earlier keys.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 )
 
 // A Sentinel never forgets another, and counts it for its majority. So a set of Redis is never changed: its primary goes on, and gets

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

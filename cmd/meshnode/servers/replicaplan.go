@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

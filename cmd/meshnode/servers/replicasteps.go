@@ -2,7 +2,7 @@ package servers
 
 import (
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // The steps that the client takes itself.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // replicaModel is four servers, of which "a" has the data.

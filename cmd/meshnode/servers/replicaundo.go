@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func (r *Replicator) formatUndoCommand() string {

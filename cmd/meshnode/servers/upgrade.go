@@ -10,7 +10,7 @@ import (
 	"github.com/Masterminds/semver/v3"
 
 	"meshnode/cmd/meshnode/servers/setup"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Upgrade upgrades the servers to this client's version, one at a time. force allows downgrades and skips servers that are down.

@@ -27,7 +27,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // WithOwnAccounts returns the start of a command line that runs a program with an overlay of /etc, kept in stateDir, so that the users

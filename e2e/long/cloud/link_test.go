@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // hetznerOnly is the provider list for tests of coordination between jobs, which does not depend on the provider.

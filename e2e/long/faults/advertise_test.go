@@ -10,7 +10,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // A member corrects an unreachable stored address, whether it belongs to another network or to a local bridge.

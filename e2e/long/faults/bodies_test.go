@@ -18,7 +18,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // realRequest is one that the control API takes, with a body.

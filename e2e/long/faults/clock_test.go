@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/lab/clock"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // jumps are what a clock may do: a wrong time zone, a bad source of time, an empty battery.

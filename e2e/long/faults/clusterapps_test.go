@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // ordersShop stores an order for a POST, and counts the orders of an item for any request. It is given pg's path and its version.

@@ -21,7 +21,7 @@ import (
 	"meshnode/e2e/lab/wire"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // state is what nobody without the key may change.

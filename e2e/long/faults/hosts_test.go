@@ -16,7 +16,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // optionalSyscalls are system calls that Linux 4.19 lacks or that containers refuse. strace ignores names that it does not know.

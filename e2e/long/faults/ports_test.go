@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // holders opens connections that the app keeps, one after the other, from the client's place; it waits until each is served or not. Those that are not

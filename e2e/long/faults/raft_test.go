@@ -18,7 +18,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // impostor plays a peer, from the client's place, with a certificate that the cluster key has signed.

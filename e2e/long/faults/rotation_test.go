@@ -13,7 +13,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // TestKeyRotationInterrupted kills the leader, which replaces the cluster key, at moments between the steps, with requests at the other servers; the next

@@ -9,7 +9,7 @@ import (
 
 	"meshnode/e2e/lab/machines"
 	"meshnode/e2e/support/fixture"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestRestoreSparesTheStandbys(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // PidsOf returns the workers' PIDs, keyed by "node/app/worker".

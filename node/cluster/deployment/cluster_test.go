@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

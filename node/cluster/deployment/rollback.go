@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

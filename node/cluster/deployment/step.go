@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/advertise"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 	"meshnode/store/wholefile"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 func TestChooseAddress(t *testing.T) {

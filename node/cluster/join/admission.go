@@ -12,7 +12,7 @@ import (
 
 	"meshnode/mesh/admit"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -16,9 +16,9 @@ import (
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/config"
 	"meshnode/store/spec"
 )
 

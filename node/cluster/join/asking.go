@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh/admit"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 // askEvery is the pause between two requests for admission.

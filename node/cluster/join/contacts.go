@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster/advertise"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // restartTimeout is longer than the keeper (the parent process) waits for a new node process.

@@ -16,7 +16,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"meshnode/mesh"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 	"meshnode/store"
 	"meshnode/store/wholefile"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 func openTestFolder(t *testing.T) *Folder {

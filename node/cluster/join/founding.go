@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // founds reports whether a new server with these settings may found a cluster: without an address to join, or when the first one is its

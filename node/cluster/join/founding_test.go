@@ -3,8 +3,8 @@ package join
 import (
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 func TestFounds(t *testing.T) {

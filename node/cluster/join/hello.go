@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 )
 
 // handleHello responds to a peer's introduction, and rejects duplicate names and IDs. Unseen tells the peer that it is not yet a live

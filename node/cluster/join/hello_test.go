@@ -11,9 +11,9 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/config"
 	"meshnode/store/fsm"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store"
 )
 

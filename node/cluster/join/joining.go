@@ -13,8 +13,8 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store"
 )
 

@@ -19,8 +19,8 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/meshtest"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 )
 
 func TestReminderRepeatsAfterAWhile(t *testing.T) {

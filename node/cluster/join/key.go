@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 	"meshnode/store/wholefile"
 )
 

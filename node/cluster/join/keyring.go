@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/wholefile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 // Seed is a join address of another server.

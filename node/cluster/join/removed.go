@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 const givenUpFile = config.RemovedFile

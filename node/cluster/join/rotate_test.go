@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // ring is a Keyring in a folder of its own, with what it had set last.

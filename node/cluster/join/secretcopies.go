@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

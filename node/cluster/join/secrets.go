@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

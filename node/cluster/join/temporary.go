@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"meshnode/mesh"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 	"meshnode/store"
 )
 

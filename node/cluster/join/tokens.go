@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/mesh/admit"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

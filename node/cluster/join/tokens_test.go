@@ -10,8 +10,8 @@ import (
 
 	"meshnode/mesh/admit"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -7,7 +7,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -6,7 +6,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster/deployment"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 )
 

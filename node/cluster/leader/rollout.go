@@ -10,7 +10,7 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store"
 	"meshnode/store/fsm"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

@@ -11,7 +11,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

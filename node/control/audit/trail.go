@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // Files in the data folder, for accepted changes and for changes that the caller's role forbids.

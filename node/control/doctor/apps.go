@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
 	"meshnode/store/spec"

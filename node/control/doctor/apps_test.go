@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 )
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 	"meshnode/node/workers/appdata"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

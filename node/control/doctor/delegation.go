@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/config"
 	"meshnode/node/control"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/config"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"

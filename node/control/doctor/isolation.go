@@ -6,13 +6,13 @@ import (
 	"slices"
 	"syscall"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/processes/privilege"
 	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // checkLink runs all checks between this server and a peer. observed is the IP that the peer was seen at, if it differs from addr.

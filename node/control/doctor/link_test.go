@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestServerThatAnswersWhereItWasSeen(t *testing.T) {

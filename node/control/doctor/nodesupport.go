@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/versions"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/versions"
 	"meshnode/store/spec"
 )
 

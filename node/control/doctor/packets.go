@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // open opens a server's TCP and UDP peer ports on loopback and returns its connectivity checker.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // handleProbe serves a peer's link test (a Knock request). It dials back to in.Addr, expects UDP probes with the ID in.Sent, sends probes

@@ -3,9 +3,9 @@ package doctor
 import (
 	"cmp"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -15,7 +15,7 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/fsm"

@@ -14,9 +14,9 @@ import (
 
 	"meshnode/balancer/tcp"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/control"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/node/traffic/dataplane"
 )
 

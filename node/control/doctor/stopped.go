@@ -20,10 +20,10 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/control"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // doctorID is the peer ID used when no node is running. It cannot collide with a server's ID, which ends in eight digits.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // offlineFindings runs the checks for a stopped node and returns the findings by subject.

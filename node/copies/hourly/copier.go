@@ -12,12 +12,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/copies"
 	"meshnode/node/copies/packs"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

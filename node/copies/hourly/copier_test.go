@@ -16,11 +16,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/copies/packs"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
 	"meshnode/node/copies"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // failureTime outlasts a reboot of the server that has the copies.

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/copies"
 	"meshnode/node/copies/packs"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 )
 
 // listTimeout keeps a bucket that is down from holding up a command that only lists.

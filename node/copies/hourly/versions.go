@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/copies"
 	"meshnode/node/copies/packs"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/bundle/backup"
 )
 
 // Folder has a folder for each project, and in that one for each server.

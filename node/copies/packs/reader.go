@@ -14,9 +14,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/bundle/backup"
 )
 
 // Reader reads one version. It needs Close.

@@ -18,9 +18,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/copies"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/bundle/backup"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/pipe"
+	"meshnode/node/portable/bundle/backup"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/sqldump"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

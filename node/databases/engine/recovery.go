@@ -13,11 +13,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
-	"meshnode/node/common/api"
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
 	"meshnode/node/host/pipe"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/redisinfo"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/redisinfo"
 	"meshnode/store/spec"
 )
 

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

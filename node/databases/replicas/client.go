@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config/certfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config/certfile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

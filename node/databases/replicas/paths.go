@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -3,9 +3,9 @@ package replicas
 import (
 	"path/filepath"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/redisinfo"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/redisinfo"
 )
 
 // ListSharedSettings returns those that a replica of Redis takes from its primary, because apps rely on them.

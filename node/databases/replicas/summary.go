@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Size is the number of members. With two, neither could tell a dead server from a split network.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config/certfile"
-	"meshnode/node/common/text/redisinfo"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config/certfile"
+	"meshnode/node/portable/text/redisinfo"
 )
 
 const queryTimeout = time.Second

@@ -3,7 +3,7 @@ package sentinel
 import (
 	"maps"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // LostFiles is the problem of an instance that runs without its files.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func steady(name string, cores float64, use api.UsageStep) Server {

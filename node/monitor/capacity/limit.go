@@ -3,7 +3,7 @@ package capacity
 import (
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // nodeBottleneckShare is the share of a full server's cores at which the meshnode process (usage.Node) is the bottleneck: LimitEntry.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/wholefile"
 )
 

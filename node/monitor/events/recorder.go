@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

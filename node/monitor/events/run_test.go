@@ -13,7 +13,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestRunSavesEventsAndAStopIsRemembered(t *testing.T) {

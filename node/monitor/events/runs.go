@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/cron"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/cron"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

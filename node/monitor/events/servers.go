@@ -6,7 +6,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // stopID returns the event ID for a node process's graceful stop. The event is needed because gossip reports a stop as a failure.

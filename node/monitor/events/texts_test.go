@@ -3,7 +3,7 @@ package events
 import (
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

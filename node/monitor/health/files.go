@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 

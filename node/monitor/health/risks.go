@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

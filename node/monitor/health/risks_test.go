@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Step is the sampling interval, and the finest resolution.

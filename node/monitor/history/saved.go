@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Saved is the stored form of an app's history. Times are in 5-second steps since 1970.

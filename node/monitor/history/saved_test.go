@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestHistoryIsKeptForAWeek(t *testing.T) {

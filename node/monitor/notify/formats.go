@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/events"
+	"meshnode/node/portable/api"
 )
 
 func TestEachFindingIsToldOnce(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // markDone may be called more than once.

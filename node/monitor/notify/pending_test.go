@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // runWatcher runs a watcher for a while against a webhook that responds with status, and returns the messages that this has accepted.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // settleTime is how long a finding must be present, or absent, before that is reported. Restarting a server or worker takes less.

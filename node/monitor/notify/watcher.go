@@ -10,10 +10,10 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/secrets"
 	"meshnode/node/monitor/events"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/secrets"
 	"meshnode/store"
 	"meshnode/store/spec"
 )

@@ -19,8 +19,8 @@ import (
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
 	"meshnode/node/monitor/events"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

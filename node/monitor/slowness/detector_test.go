@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // simulation feeds a detector with steps of five seconds.

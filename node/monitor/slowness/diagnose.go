@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

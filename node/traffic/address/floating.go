@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

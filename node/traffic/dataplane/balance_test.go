@@ -8,7 +8,7 @@ import (
 	"meshnode/balancer"
 	"meshnode/balancer/tcp"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"meshnode/balancer/tcp/sockdiag"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -12,8 +12,8 @@ import (
 	"meshnode/balancer"
 	"meshnode/balancer/confine"
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/node/workers/supervisor"
 )
 

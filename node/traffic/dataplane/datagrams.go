@@ -14,7 +14,7 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
 	"meshnode/store/spec"

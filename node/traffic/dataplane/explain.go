@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Explain says how connections of an app are placed that come in here.

@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/web"
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"meshnode/balancer/web"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"

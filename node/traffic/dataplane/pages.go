@@ -12,7 +12,7 @@ import (
 	"meshnode/balancer"
 	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/purges"
 	"meshnode/store/spec"
 )

@@ -22,7 +22,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/purges"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"golang.org/x/sys/unix"
 
@@ -26,8 +26,8 @@ import (
 	"meshnode/balancer/web"
 	"meshnode/balancer/web/cache"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/files"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"

@@ -12,7 +12,7 @@ import (
 	"meshnode/balancer/stats"
 	"meshnode/balancer/web"
 	"meshnode/balancer/web/cache"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -5,12 +5,12 @@ import (
 	"os"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer/tcp"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/telemetry"
 	"meshnode/store/spec"
 )

@@ -21,7 +21,7 @@ import (
 
 	"meshnode/balancer/tcp"
 	"meshnode/balancer/web"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane/files"
 	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/supervisor"

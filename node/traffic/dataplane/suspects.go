@@ -4,10 +4,10 @@ import (
 	"strconv"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"meshnode/balancer"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // listSuspects returns the live workers (routes.taking) and peers that get almost no requests because they fail more often than usual.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/nameserver"
 )
 

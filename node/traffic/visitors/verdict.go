@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/address"
 )
 

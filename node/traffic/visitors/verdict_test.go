@@ -10,7 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/traffic/address"
 	"meshnode/node/traffic/nameserver"
 )

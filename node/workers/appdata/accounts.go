@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

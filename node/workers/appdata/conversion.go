@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/secrets"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/secrets"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

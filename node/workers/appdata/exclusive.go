@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

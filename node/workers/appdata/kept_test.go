@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const sqliteHeader = "SQLite format 3\x00"

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

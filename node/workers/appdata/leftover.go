@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 )
 

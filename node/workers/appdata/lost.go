@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/supervisor"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

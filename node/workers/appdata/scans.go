@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/secrets"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/supervisor"
 )
 

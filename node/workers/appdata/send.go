@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

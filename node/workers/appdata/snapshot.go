@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/backup"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/isolation"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 )
 
 // Chunks gives access to bundles. A bundle holds a release's files, concatenated and split into content-addressed chunks.

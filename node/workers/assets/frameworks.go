@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 )
 
 // framework describes how to recognize a web framework's build output and find its public folder. Paths are relative to the build.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

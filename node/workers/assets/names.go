@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/portable/secrets/secretfile"
 	"meshnode/node/traffic/dataplane/files"
 )
 

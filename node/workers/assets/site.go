@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Limits on a site's previous releases, after trimming the files that later releases also have. The oldest are dropped first.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/traffic/dataplane/files"
 )
 

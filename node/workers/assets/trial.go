@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/sitecheck"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/sitecheck"
 )
 
 func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.FilesTrial) (api.TrialResult, error) {

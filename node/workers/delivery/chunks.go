@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

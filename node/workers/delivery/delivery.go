@@ -11,9 +11,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/isolation"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

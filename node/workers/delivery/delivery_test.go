@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

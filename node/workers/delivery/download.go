@@ -8,9 +8,9 @@ import (
 	"runtime"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 )
 
 const (

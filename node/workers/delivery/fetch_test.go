@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"meshnode/mesh"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 )
 
 // A new server fetches an app's current release and the one before it at the same time, and they share most chunks.

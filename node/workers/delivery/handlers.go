@@ -11,8 +11,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

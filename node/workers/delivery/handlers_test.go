@@ -11,8 +11,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"

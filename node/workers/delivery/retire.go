@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"

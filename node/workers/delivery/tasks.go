@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )

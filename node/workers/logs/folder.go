@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/text/foldername"
 )
 
 // nameFile stores an app's name in its log folder if foldername.Of had to put a hash in the folder's name.

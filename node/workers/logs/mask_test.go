@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/secrets"
 )
 
 // timeStoring returns how long a text takes from a worker's pipe into its file.

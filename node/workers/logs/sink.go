@@ -3,7 +3,7 @@ package logs
 import (
 	"time"
 
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/secrets"
 )
 
 // timeFormat begins every stored line: UTC, fixed width, so that text order is time order.

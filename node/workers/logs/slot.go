@@ -1,7 +1,7 @@
 package logs
 
 import (
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/secrets"
 	"os"
 	"path/filepath"
 	"strconv"

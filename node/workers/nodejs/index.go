@@ -12,7 +12,7 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 
-	"meshnode/node/common/text/versions"
+	"meshnode/node/portable/text/versions"
 )
 
 // release is an entry of index.json.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/text/shellline"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/text/shellline"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/url"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle/sitecheck"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/sitecheck"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"meshnode/node/common/config"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/config"
 	"meshnode/node/workers/supervisor/nodeipc"
 )
 

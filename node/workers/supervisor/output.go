@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/logs"
 )
 

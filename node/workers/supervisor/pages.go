@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/common/bundle/sitecheck"
+	"meshnode/node/portable/bundle/sitecheck"
 )
 
 // NewPageFetcher returns a function that requests pages from one worker, without the path prefix strip. It is nil if that has ended.

@@ -17,8 +17,8 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"

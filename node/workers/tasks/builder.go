@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/versions"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/versions"
 	"meshnode/node/workers/delivery"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
 )

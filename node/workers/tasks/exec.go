@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/priority"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )

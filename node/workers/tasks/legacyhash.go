@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // md4ErrorCode is printed when Node.js 17 or later rejects MD4, which webpack before 5.61 uses for file names.

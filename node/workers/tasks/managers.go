@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"slices"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/foldername"
-	"meshnode/node/common/text/versions"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/foldername"
+	"meshnode/node/portable/text/versions"
 )
 
 type pkgManager struct {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/versions"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/versions"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
 )

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/text/packagejson"
-	"meshnode/node/common/text/shellline"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/text/packagejson"
+	"meshnode/node/portable/text/shellline"
 )
 
 const manifestName = "package.json"

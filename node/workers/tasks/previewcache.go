@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/common/text/foldername"
 	"meshnode/node/host/isolation"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/portable/api"
 )
 
 // A killed process holds its files and memory until it has exited, and the next build needs these resources.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/cgroup"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers"
 	"meshnode/store/spec"
 

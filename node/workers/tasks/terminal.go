@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // streams are the node's ends of a process's pipes, or of its terminal.

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"

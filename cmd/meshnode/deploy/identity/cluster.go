@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/store/spec"
 )
 

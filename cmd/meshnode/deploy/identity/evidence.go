@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/foldername"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/store/spec"
 )
 

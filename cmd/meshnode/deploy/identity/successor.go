@@ -3,7 +3,7 @@ package identity
 import (
 	"context"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // usesDefaultStart reports whether the project uses framework, and its start script is absent, a dev server, or one of defaults.

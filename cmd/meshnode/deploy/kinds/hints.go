@@ -4,7 +4,7 @@ import (
 	"regexp"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/text/hints"
+	"meshnode/node/portable/text/hints"
 	"meshnode/store/spec"
 )
 

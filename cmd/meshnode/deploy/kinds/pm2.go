@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 )
 
 var migrationRE = regexp.MustCompile(`(?i)migrat|\bseed|\bdb[: ]`)

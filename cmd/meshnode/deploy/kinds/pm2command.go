@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/shellline"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/shellline"
 )
 
 // PM2Start is a command of PM2 that starts one script or app file.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 // Process is a line of a Procfile.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )

@@ -3,7 +3,7 @@ package planning
 import (
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

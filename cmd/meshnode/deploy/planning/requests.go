@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/shellline"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/shellline"
 )
 
 // HasBuildScript reports whether the package.json in dir has a build script.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
 )
 
 // HasBuild reports whether a server would run a build script for the project.

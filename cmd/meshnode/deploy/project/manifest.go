@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/text/packagejson"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/text/packagejson"
 	"meshnode/store/spec"
 )
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/packagejson"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/packagejson"
 )
 
 // CheckModules returns why the installed packages do not match package.json or the lock file, or "" if they match. Dev and optional

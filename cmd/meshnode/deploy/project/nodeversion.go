@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/text/versions"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/text/versions"
 	"meshnode/store/spec"
 )
 

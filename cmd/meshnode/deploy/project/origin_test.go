@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

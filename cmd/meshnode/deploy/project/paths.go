@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/text/plaintext"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/plaintext"
 	"meshnode/store/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

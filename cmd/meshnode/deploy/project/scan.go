@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/bundle"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

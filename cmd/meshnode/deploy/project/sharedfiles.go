@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/bundle/backup"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/store/spec"
 )
 

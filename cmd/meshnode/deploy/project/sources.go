@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/text/plaintext"
 	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/plaintext"
 	"meshnode/store/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 )
 
 func TestIgnoreLinesOfAServerBuild(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

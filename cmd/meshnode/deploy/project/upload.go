@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 )
 
 const chunkCacheTTL = 30 * 24 * time.Hour

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 )
 
 func socketClient(t *testing.T, routes ...api.Route) *api.Client {

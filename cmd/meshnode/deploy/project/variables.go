@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/appfile"
 )
 
 // In an npm, pnpm or Yarn workspace, an app's packages may be installed above its folder. The whole workspace is then deployed.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/identity"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

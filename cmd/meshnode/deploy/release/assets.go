@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

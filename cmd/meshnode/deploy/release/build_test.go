@@ -9,8 +9,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/deploy/rollout"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 )
 
 // Caller is the machine that runs a command, and its connection to the cluster.

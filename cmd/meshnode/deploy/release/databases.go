@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Values of -build-on.

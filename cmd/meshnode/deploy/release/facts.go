@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/text/shellline"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/shellline"
 	"meshnode/store/spec"
 )
 

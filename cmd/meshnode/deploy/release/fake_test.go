@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/apitest"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/apitest"
 )
 
 func newTestDraft(t *testing.T) (*draft, *bytes.Buffer) {

@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/secrets/secretfile"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/secrets/secretfile"
 	"meshnode/store/spec"
 )
 

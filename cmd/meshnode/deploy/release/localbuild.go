@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/secrets"
-	"meshnode/node/common/text/shellline"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/secrets"
+	"meshnode/node/portable/text/shellline"
 )
 
 func (b *builder) runLocalBuild(ctx context.Context) error {

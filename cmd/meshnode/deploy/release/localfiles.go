@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/api/feature"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/secrets"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

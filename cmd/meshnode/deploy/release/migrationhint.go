@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 var (

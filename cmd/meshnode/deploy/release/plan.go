@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -11,9 +11,9 @@ import (
 	"meshnode/cmd/meshnode/deploy/identity"
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

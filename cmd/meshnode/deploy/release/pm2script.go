@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/kinds"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

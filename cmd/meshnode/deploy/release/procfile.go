@@ -11,8 +11,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

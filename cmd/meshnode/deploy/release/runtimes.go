@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/text/versions"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/versions"
 	"meshnode/store/spec"
 )
 

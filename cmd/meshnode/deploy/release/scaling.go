@@ -6,8 +6,8 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/evidence"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

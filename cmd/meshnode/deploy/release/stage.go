@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/secrets"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 

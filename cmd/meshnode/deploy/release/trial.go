@@ -13,11 +13,11 @@ import (
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
-	"meshnode/node/common/bundle"
-	"meshnode/node/common/bundle/sitecheck"
-	"meshnode/node/common/text/hints"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/text/hints"
 	"meshnode/store/spec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/bundle"
+	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
 )
 

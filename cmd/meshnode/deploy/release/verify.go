@@ -8,7 +8,7 @@ import (
 	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Verify checks the release after its rollout, and reports what the operator should know.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/appfile"
 )
 
 // checkReachable fails if a running app's client address is closed on some server. showHints adds notes on apps that limit access.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Results of a change, as -json shows them.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // LargeUpload is the minimum size, in bytes, for which transfer progress is shown.

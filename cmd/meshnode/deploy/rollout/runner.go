@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

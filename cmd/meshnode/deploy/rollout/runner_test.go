@@ -13,7 +13,7 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/deploy/planning"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

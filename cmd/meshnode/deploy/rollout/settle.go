@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // DefaultSettle is how long workers with no previous release must stay up. Apps that cannot reach their database often exit in seconds.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // maxOutage is how long a watch tolerates an unresponsive node. The change itself continues without that node.

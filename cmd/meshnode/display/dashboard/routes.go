@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // chooseSite returns the site with the most urgent route warning, or else the busiest site.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func newTestSource(t *testing.T, routes ...api.Route) *Source {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"meshnode/balancer/stats"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // RefreshInterval is how often a view takes a new snapshot.

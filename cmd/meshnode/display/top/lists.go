@@ -9,7 +9,7 @@ import (
 	"meshnode/cmd/meshnode/display/dashboard"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/display/screen"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // minEventLines is how many lines the other lists leave for events.

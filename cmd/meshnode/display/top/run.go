@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/dashboard"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Terminal is a terminal in raw mode.

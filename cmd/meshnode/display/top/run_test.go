@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestKeysMoveThroughTheView(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // TestMain sets a time zone, because a missing conversion does not show in UTC.

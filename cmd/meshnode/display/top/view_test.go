@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/display/layout"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const hostileText = "\x1b]0;title\a\x1b[2J\r\n日本語のエラー"

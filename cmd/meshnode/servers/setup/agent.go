@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // AgentCommand is the hidden command that starts the agent, which runs setup calls over SSH for a client of the same version.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"syscall"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

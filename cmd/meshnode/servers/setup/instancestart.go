@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

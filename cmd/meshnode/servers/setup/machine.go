@@ -14,10 +14,10 @@ import (
 
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/servers/systemd"
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 )
 
 // systemPath is the PATH that systemd gives a service (systemd.exec(5)).

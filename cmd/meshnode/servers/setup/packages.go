@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/versions"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/versions"
 )
 
 // aptLockTimeout allows for the automatic updates after a first boot, which hold the package manager's lock.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const probeTimeout = 3 * time.Second

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // rebootMark is in memory, so it is there until the server has booted again.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/text/redisinfo"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/text/redisinfo"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )

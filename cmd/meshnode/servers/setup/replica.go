@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/local"
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

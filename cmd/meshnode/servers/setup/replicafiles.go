@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"meshnode/node/common/api"
 	"meshnode/node/databases/replicas"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

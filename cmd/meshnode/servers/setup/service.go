@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/node/common/api"
-	"meshnode/node/common/config"
 	"meshnode/node/host/stat"
+	"meshnode/node/portable/api"
+	"meshnode/node/portable/config"
 	"meshnode/store/wholefile"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 	"meshnode/store/wholefile"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"meshnode/node/common/config"
+	"meshnode/node/portable/config"
 )
 
 // ReadConfig reads the node's flags and variables from the systemd unit that "meshnode startup" wrote. flags is nil

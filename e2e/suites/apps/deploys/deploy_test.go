@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // TestDeploy deploys to three servers, updates the app, has a broken release refused and rolls back. A server that joins after the source

@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/support/project"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

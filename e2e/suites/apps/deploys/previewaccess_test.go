@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/mesh/peerport"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 
@@ -71,7 +71,7 @@ func (c rawClient) send(method, path string, value any) (status int, answer stri
 
 // listOperations reads the API's table, so that no new operation can be missed.
 func listOperations(t *testing.T) (patterns []string) {
-	text, err := os.ReadFile(lab.Path(t, "node/common/api/operations.go"))
+	text, err := os.ReadFile(lab.Path(t, "node/portable/api/operations.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/manual"
 	"meshnode/e2e/support/project"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // chatServer uses Redis only if it is given one. Any server will do for that.

@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // everyCore is the number of cores in a sampleCluster.

@@ -18,7 +18,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/appfile"
+	"meshnode/node/portable/appfile"
 )
 
 // appUser is the user of the apps in these tests. No such user need exist.

@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // An app without "instances" runs as a standalone program: it behaves as under plain Node.js and never runs twice. A reload loses no

@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // programs are servers that know nothing of meshnode, as Debian 12 brings them, with the lines that a user types.

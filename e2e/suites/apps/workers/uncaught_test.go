@@ -12,7 +12,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // wrapper is a Node.js program that runs another one, as npm start does.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
 	figure "meshnode/node/monitor/capacity"
+	"meshnode/node/portable/api"
 )
 
 // demandScript runs the autoscaler's decision code. It prints one JSON line for each capacity estimate on stdin.

@@ -13,7 +13,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // awaitServers waits until the provider has count machines and they match the live cluster members that the job created.

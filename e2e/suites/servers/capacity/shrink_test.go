@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/project"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func readMetrics(t *testing.T, n *lab.Node) map[string]float64 {

@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab/wire"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // echoingSite names its worker, and sends back what comes over a WebSocket.

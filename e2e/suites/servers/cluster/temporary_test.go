@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/project"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // startTemporary starts temporary servers on all hosts from the second to the last.

@@ -17,7 +17,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // habit is one invocation that people have in their scripts, and what they know of its outcome.

@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // A server with nothing but a join address shows a code, and serves once that was typed on a server of the cluster, whichever it is.

@@ -12,7 +12,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // A worker that has begun to drain keeps its connections when the node's process is replaced, and ends with the last of them.

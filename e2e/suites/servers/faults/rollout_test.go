@@ -10,7 +10,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // A release that fails only on the second server is rolled back on the first and never reaches the third. The command exits with 2 and

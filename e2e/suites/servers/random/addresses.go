@@ -3,7 +3,7 @@ package random
 import (
 	"fmt"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func (w *world) setFloatingIPs() error {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // maxSilence is how long an app's clients may fail before status must name the app.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // checkProcesses checks that a server runs only the keeper (parent process), the node, and the reported workers with their descendants.

@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/suites/apps/tenants"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // TestProjectsStayApart runs the sequences of package tenants on real servers. Without flags it runs one fixed sequence.

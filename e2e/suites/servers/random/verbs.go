@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // commandOperations returns the operations on apps and on the cluster's settings.

@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // An IPv4 and an IPv6 address are taken over from another machine, and survive a crash and an orderly stop.

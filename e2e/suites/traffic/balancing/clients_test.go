@@ -17,7 +17,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // say sends text to an address from the client's place, and returns all of the answer and the client's own address.

@@ -12,7 +12,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // policiesHold sets one policy after the other on the app of three nodes, and shows by connections that it is in force, and that explain names

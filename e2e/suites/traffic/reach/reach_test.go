@@ -19,7 +19,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // cluster is a lab with its nodes.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // A certificate imported on one server reaches all servers, including one that joins later, and survives a key rotation and a restart. Its

@@ -8,7 +8,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/crowd"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestIdleStreamsSendNoRequestsToANewServer(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Who may do what, what is kept of it, and what nobody gets to read: on real nodes, over the socket and from elsewhere.

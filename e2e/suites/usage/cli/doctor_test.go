@@ -11,7 +11,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Doctor finds nothing in a healthy cluster, and then reports exactly the three faults that the test introduces.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // awaitFinding waits until doctor reports a finding with the given subject and remedy, and returns the whole diagnosis.

@@ -9,7 +9,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 var mixedLoadTime = flag.Duration("calm", time.Hour, "how long TestMixedLoadIsNotSlow runs")

@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 var runs = flag.Int("runs", 10, "how often each cause is tried at full size")

@@ -17,7 +17,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/traffic"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // cluster is a lab cluster that records the messages sent to its notification webhook.

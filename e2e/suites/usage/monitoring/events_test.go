@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Events of all kinds survive the loss of the server that first recorded them and a restart of the other nodes.

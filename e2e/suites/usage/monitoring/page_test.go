@@ -10,7 +10,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/browser"
 	"meshnode/e2e/support/suite"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 var screenshots = flag.String("screenshots", "", "folder that keeps the screenshots of TestPageInChromium")

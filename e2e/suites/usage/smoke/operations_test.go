@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"meshnode/e2e/lab"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const secret = "s3cret-of-the-shop"

@@ -11,8 +11,8 @@ import (
 	"github.com/caddyserver/certmagic"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
 	"meshnode/node/host/dns"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

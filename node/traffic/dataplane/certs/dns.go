@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"meshnode/node/host/dns"
 
@@ -17,8 +17,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/api"
 	"meshnode/node/host/processes/tool"
+	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"meshnode/node/common/config/certfile"
+	"meshnode/node/portable/config/certfile"
 
 	"software.sslmate.com/src/go-pkcs12"
 )

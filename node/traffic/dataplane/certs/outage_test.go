@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/caddyserver/certmagic"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 func TestOnlyImportedCertificatesAreDeleted(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/api/findings"
+	"meshnode/node/portable/api/findings"
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

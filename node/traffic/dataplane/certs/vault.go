@@ -8,7 +8,7 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 // Assets provides the content-hashed files of a site's other releases, which pages still open in browsers may request.

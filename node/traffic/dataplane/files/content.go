@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 // contentInfo is derived from a file's bytes, because builds with fixed timestamps can change them without changing mtime or size.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/secrets/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 const indexFile = "index.html"

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 const importsTTL = 2 * time.Second

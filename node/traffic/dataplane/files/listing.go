@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/node/common/secrets/secretfile"
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 const maxListedNames = 10_000

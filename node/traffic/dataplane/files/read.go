@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"meshnode/node/common/secrets/secretfile"
+	"meshnode/node/portable/secrets/secretfile"
 )
 
 // maxLifetime is how long after a look at the disk a file may be served from memory.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor/serves"
 	"meshnode/store/spec"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // maxClaims bounds the claims stored per app. The weakest are dropped, since they would lose anyway.

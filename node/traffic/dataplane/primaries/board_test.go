@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/node/workers/supervisor/serves"
 )
 

@@ -24,7 +24,7 @@ import (
 
 	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/wholefile"
 )
 

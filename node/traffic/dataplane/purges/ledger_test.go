@@ -20,7 +20,7 @@ import (
 
 	"meshnode/balancer/web/cache"
 	"meshnode/mesh"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const app = "shop/1 a"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer/web/cache"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"meshnode/balancer/web/cache"
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 	"meshnode/store/wholefile"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"meshnode/node/common/api"
+	"meshnode/node/portable/api"
 )
 
 // Limits of the socket for workers.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"meshnode/node/common/cron"
+	"meshnode/node/portable/cron"
 )
 
 // DueTime holds the next time at which a cron pattern fires; a zero Next means never.

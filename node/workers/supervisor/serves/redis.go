@@ -8,8 +8,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"meshnode/node/common/config/certfile"
-	"meshnode/node/common/text/redisinfo"
+	"meshnode/node/portable/config/certfile"
+	"meshnode/node/portable/text/redisinfo"
 )
 
 type redisSession struct {

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/node/common/config/certfile"
+	"meshnode/node/portable/config/certfile"
 	"meshnode/store/spec"
 
 	"github.com/gomodule/redigo/redis"
