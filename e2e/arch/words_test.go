@@ -7,10 +7,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 )
 
 var wordRules = []rule{{"package docs", checkPackageDocs},
 	{"vague names", checkVagueNames}, {"top level", checkTopLevel}, {"design pages", checkDesignPages},
+	{"folders", checkFolderCounts},
 	{"marks", checkMarks}, {"error texts", checkErrorTexts}}
 
 var fileName = regexp.MustCompile(`\b[A-Za-z0-9_/]+\.(go|md|cjs|js)\b`)
@@ -101,6 +103,44 @@ func checkTopLevel(tree *sourceTree) []string {
 	}
 	slices.Sort(out)
 	return out
+}
+
+// maxFolders is what a reader takes in at a glance. The data of tests does not count: its shape is that of the apps in it.
+const maxFolders = 12
+
+func checkFolderCounts(tree *sourceTree) []string {
+	inside := make(map[string]map[string]bool)
+	for name := range tree.files {
+		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {
+			parent := path.Dir(folder)
+			if inside[parent] == nil {
+				inside[parent] = make(map[string]bool)
+			}
+			inside[parent][folder] = true
+		}
+	}
+	var out []string
+	for parent, folders := range inside {
+		if len(folders) > maxFolders {
+			out = append(out, fmt.Sprintf("%s has %d folders, more than %d: group them", parent, len(folders), maxFolders))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+func TestThirteenthFolderIsFound(t *testing.T) {
+	tree := &sourceTree{files: make(map[string]string)}
+	for i := range maxFolders {
+		tree.files[fmt.Sprintf("node/%d/inner/a.md", i)] = ""
+	}
+	if got := checkFolderCounts(tree); len(got) > 0 {
+		t.Errorf("twelve folders: %v", got)
+	}
+	tree.files["node/last/a.md"] = ""
+	if got := checkFolderCounts(tree); len(got) != 1 || !strings.HasPrefix(got[0], "node has 13 folders") {
+		t.Errorf("thirteen folders: %v", got)
+	}
 }
 
 // topPackages have a DESIGN.md each.

@@ -57,9 +57,9 @@ func TestUnlistedSkipFailsCI(t *testing.T) {
 		{"run in another stage", "", []string{skip + inMesh, pass + inMesh}, ""},
 		{"run in another folder", "", []string{skip + inMesh + pass + inStore}, "\nmesh TestA "},
 		{"only the parent runs", "", []string{skip + inMesh, subtest + inMesh}, "\nmesh TestA/b/c needs root\n"},
-		{"only the parent is listed", "e2e/suites/traffic/sites TestA a reason", []string{subtest + inPool}, "\ne2e/sites TestA/b/c "},
-		{"all subtests are listed", "e2e/suites/traffic/sites TestA/* a reason", []string{subtest + inPool}, ""},
-		{"only the subtests are listed", "e2e/suites/traffic/sites TestA/* a reason", []string{skip + inPool}, "\ne2e/sites TestA "},
+		{"only the parent is listed", "e2e/sites TestA a reason", []string{subtest + inPool}, "\ne2e/sites TestA/b/c "},
+		{"all subtests are listed", "e2e/sites TestA/* a reason", []string{subtest + inPool}, ""},
+		{"only the subtests are listed", "e2e/sites TestA/* a reason", []string{skip + inPool}, "\ne2e/sites TestA "},
 		{"a stage has no output", "", []string{pass + inMesh, ""}, "missing or empty"},
 		{"the real list", readFile(t, ".ci/allowed-skips"), []string{pass + inMesh}, ""},
 	} {
