@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 
-	"golang.org/x/net/dns/dnsmessage"
+	miekg "github.com/miekg/dns"
 )
 
 // NameServer is one NS record of a delegation, with the addresses of its target.
@@ -25,7 +24,7 @@ func FindDelegation(ctx context.Context, name string) ([]NameServer, error) {
 	_, parent, _ := strings.Cut(name, ".")
 	err := fmt.Errorf("no name server of %s is known", parent)
 	for _, server := range findClosestNameServers(ctx, parent+".") {
-		var response dnsmessage.Message
+		var response *miekg.Msg
 		response, err = askForNameServers(ctx, server.Host, name+".")
 		if err == nil {
 			return readDelegation(ctx, name+".", response)
@@ -35,45 +34,36 @@ func FindDelegation(ctx context.Context, name string) ([]NameServer, error) {
 }
 
 // askForNameServers sends its own query, because Go's resolver takes a referral for an error.
-func askForNameServers(ctx context.Context, server, name string) (response dnsmessage.Message, err error) {
+func askForNameServers(ctx context.Context, server, name string) (*miekg.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	questionName, err := dnsmessage.NewName(name)
-	if err != nil {
-		return response, err
-	}
-	query := dnsmessage.Message{Header: dnsmessage.Header{ID: uint16(rand.Uint32())},
-		Questions: []dnsmessage.Question{{Name: questionName, Type: dnsmessage.TypeNS, Class: dnsmessage.ClassINET}}}
-	packet, err := query.Pack()
-	if err != nil {
-		return response, err
-	}
 	conn, err := newResolver(&net.NS{Host: server}).Dial(ctx, "udp", "")
 	if err != nil {
-		return response, err
+		return nil, err
 	}
 	defer conn.Close()
+	// The library heeds a context's deadline, but not its cancellation.
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	_, _ = conn.Write(packet) // an error recurs in the read
-	packet = make([]byte, 512)
-	size, err := conn.Read(packet)
+	query := new(miekg.Msg).SetQuestion(name, miekg.TypeNS)
+	query.RecursionDesired = false
+	client := miekg.Client{Timeout: lookupTimeout}
+	response, _, err := client.ExchangeWithConnContext(ctx, query, &miekg.Conn{Conn: conn})
 	if err != nil {
-		return response, fmt.Errorf("%s does not answer", server)
+		return nil, fmt.Errorf("%s does not answer", server)
 	}
-	err = response.Unpack(packet[:size])
-	if err != nil || response.ID != query.ID || response.RCode != dnsmessage.RCodeSuccess && response.RCode != dnsmessage.RCodeNameError {
-		return response, fmt.Errorf("%s gives no valid answer", server)
+	if response.Rcode != miekg.RcodeSuccess && response.Rcode != miekg.RcodeNameError {
+		return nil, fmt.Errorf("%s gives no valid answer", server)
 	}
 	return response, nil
 }
 
 // readDelegation takes the addresses that came with a referral, and looks up the others.
-func readDelegation(ctx context.Context, name string, response dnsmessage.Message) ([]NameServer, error) {
+func readDelegation(ctx context.Context, name string, response *miekg.Msg) ([]NameServer, error) {
 	var servers []NameServer
-	for _, record := range slices.Concat(response.Answers, response.Authorities) {
-		ns, isNS := record.Body.(*dnsmessage.NSResource)
-		if isNS && strings.EqualFold(record.Header.Name.String(), name) {
-			servers = append(servers, NameServer{strings.TrimSuffix(ns.NS.String(), "."), listAddresses(response.Additionals, ns.NS)})
+	for _, record := range slices.Concat(response.Answer, response.Ns) {
+		ns, isNS := record.(*miekg.NS)
+		if isNS && strings.EqualFold(ns.Hdr.Name, name) {
+			servers = append(servers, NameServer{strings.TrimSuffix(ns.Ns, "."), listAddresses(response.Extra, ns.Ns)})
 		}
 	}
 	errs := make([]error, len(servers))
@@ -88,16 +78,20 @@ func readDelegation(ctx context.Context, name string, response dnsmessage.Messag
 	return servers, errors.Join(errs...)
 }
 
-func listAddresses(records []dnsmessage.Resource, name dnsmessage.Name) (addrs []netip.Addr) {
+func listAddresses(records []miekg.RR, name string) (addrs []netip.Addr) {
 	for _, record := range records {
-		if !strings.EqualFold(record.Header.Name.String(), name.String()) {
+		if !strings.EqualFold(record.Header().Name, name) {
 			continue
 		}
-		switch body := record.Body.(type) {
-		case *dnsmessage.AResource:
-			addrs = append(addrs, netip.AddrFrom4(body.A))
-		case *dnsmessage.AAAAResource:
-			addrs = append(addrs, netip.AddrFrom16(body.AAAA))
+		var ip net.IP
+		switch record := record.(type) {
+		case *miekg.A:
+			ip = record.A.To4()
+		case *miekg.AAAA:
+			ip = record.AAAA
+		}
+		if addr, ok := netip.AddrFromSlice(ip); ok {
+			addrs = append(addrs, addr)
 		}
 	}
 	return addrs
