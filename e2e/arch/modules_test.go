@@ -54,6 +54,7 @@ var modules = map[string]string{
 	"golang.org/x/term":                     "raw mode and size of the operator's terminal, on Linux and macOS",
 	"github.com/hashicorp/yamux":            "many connections through one ssh",
 	"github.com/minio/minio-go/v7":          "S3, with the habits of its many providers",
+	"github.com/bmatcuk/doublestar/v4":      "the globs of watch and ignore_watch",
 	"github.com/miekg/dns":                  "DNS messages, for the cluster's own name; memberlist links it anyway",
 	"filippo.io/age":                        "encrypts snapshots and off-site backups as a stream, in a format that a common tool opens",
 	"golang.org/x/text":                     "reads a dump in UTF-16 as a stream",

@@ -18,6 +18,7 @@ func TestIgnorePatterns(t *testing.T) {
 		"logs/**":      {{"logs/a", "logs/b/c"}, {"log/a"}},
 		"logs/*.txt":   {{"logs/a.txt"}, {"logs/b/a.txt", "a.txt"}},
 		"src/**/*.css": {{"src/a.css", "src/x/y/a.css"}, {"a.css", "lib/a.css"}},
+		"src/**.css":   {{"src/a.css", "src/x/y/a.css"}, {"a.css", "lib/a.css"}},
 		"*.{log,pid}":  {{"a.log", "x/a.pid"}, {"a.js"}},
 		"a[0-9].js":    {{"a1.js"}, {"ab.js"}},
 		"/app/tmp":     {{"tmp/x", "tmp"}, {"x/tmp"}},
@@ -53,6 +54,7 @@ func TestPatternsToWatch(t *testing.T) {
 	}
 	for watched, paths := range map[string][2][]string{ // matching paths, then other paths
 		"dist/**/*.js":  {{"dist/a.js", "dist/x/y/a.js"}, {"dist/a.css", "a.js", "dist", "src/a.js"}},
+		"dist/**.js":    {{"dist/a.js", "dist/x/y/a.js"}, {"dist/a.css", "a.js"}},
 		"*.{js,json}":   {{"a.js", "package.json"}, {"a.ts", "x/a.js"}},
 		"src/*":         {{"src/a.js", "src/x"}, {"src/x/a.js"}},
 		"src":           {{"src/a", "src/x/y"}, {"srcs/a"}},

@@ -2,9 +2,10 @@ package globs
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
 )
 
 // Patterns say which paths are of no interest, in the form of ignore lists as people write them: a name ("node_modules"), a name with stars
@@ -12,8 +13,8 @@ import (
 type Patterns struct {
 	dir    string   // the app's folder
 	roots  []string // what is watched
-	names  []*regexp.Regexp
-	paths  []*regexp.Regexp
+	names  []string
+	paths  []string
 	hidden bool // also names that begin with a dot: the app says nothing of its own
 }
 
@@ -28,54 +29,19 @@ func New(dir string, roots, list []string) *Patterns {
 		if text = filepath.Clean(text); text == "." || text == "/" {
 			continue // all: that would be no watch
 		}
-		re, err := regexp.Compile("^" + glob(text) + "$")
 		switch {
-		case err != nil: // a class that is not closed fits nothing
+		case !doublestar.ValidatePattern(text): // a class that is not closed fits nothing
 		case strings.Contains(text, "/"):
-			p.paths = append(p.paths, re)
+			p.paths = append(p.paths, spellOut(text))
 		default:
-			p.names = append(p.names, re)
+			p.names = append(p.names, text)
 		}
 	}
 	return p
 }
 
-// glob is a pattern as a regular expression: "**" stands for any folders, "*" and "?" for letters of one name, {a,b} for one of these, and a class
-// for itself.
-func glob(text string) string {
-	var b strings.Builder
-	for i, braces := 0, 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case strings.HasPrefix(text[i:], "**/"):
-			b.WriteString("(?:.*/)?")
-			i += 2
-		case strings.HasPrefix(text[i:], "**"):
-			b.WriteString(".*")
-			i++
-		case c == '*':
-			b.WriteString("[^/]*")
-		case c == '?':
-			b.WriteString("[^/]")
-		case c == '{':
-			b.WriteString("(?:")
-			braces++
-		case c == '}' && braces > 0:
-			b.WriteString(")")
-			braces--
-		case c == ',' && braces > 0:
-			b.WriteString("|")
-		case c == '[' || c == ']':
-			b.WriteByte(c)
-		case c == '!' && i > 0 && text[i-1] == '[':
-			b.WriteByte('^')
-		case c == '-':
-			b.WriteByte(c)
-		default:
-			b.WriteString(regexp.QuoteMeta(text[i : i+1]))
-		}
-	}
-	return b.String()
-}
+// spellOut turns "src/**.js" into "src/**/*.js". The library takes two stars for one, unless they are a whole name.
+func spellOut(pattern string) string { return strings.ReplaceAll(pattern, "/**.", "/**/*.") }
 
 // Fit reports whether a path, or a folder that it is in, fits a pattern.
 func (p *Patterns) Fit(path string) bool {
@@ -114,6 +80,6 @@ func below(folder, path string) string {
 	return rel
 }
 
-func fits(list []*regexp.Regexp, text string) bool {
-	return slices.ContainsFunc(list, func(re *regexp.Regexp) bool { return re.MatchString(text) })
+func fits(list []string, text string) bool {
+	return slices.ContainsFunc(list, func(pattern string) bool { return doublestar.MatchUnvalidated(pattern, text) })
 }

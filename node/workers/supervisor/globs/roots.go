@@ -3,15 +3,16 @@ package globs
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
 )
 
 // Root is one entry of an app's watch list: a file, a folder tree, or the paths below a folder that match a pattern.
 type Root struct {
-	Path    string         // Path is the file or folder.
-	pattern *regexp.Regexp // nil matches everything
+	Path    string // Path is the file or folder.
+	pattern string // empty matches everything
 }
 
 // ParseRoots parses a watch list. A path that exists is taken literally, even if it contains glob characters.
@@ -22,11 +23,10 @@ func ParseRoots(watched []string) []Root {
 		if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(path, "*?[{") {
 			continue
 		}
-		re, err := regexp.Compile("^" + glob(path) + "$")
-		if err != nil {
+		if !doublestar.ValidatePattern(path) {
 			continue // an unclosed bracket is part of a file name
 		}
-		out[i].pattern = re
+		out[i].pattern = spellOut(path)
 		for strings.ContainsAny(out[i].Path, "*?[{") {
 			out[i].Path = filepath.Dir(out[i].Path)
 		}
@@ -39,7 +39,7 @@ func (r Root) Contains(path string) bool { return path == r.Path || below(r.Path
 
 // Matches reports whether path is within the root and matches its pattern.
 func (r Root) Matches(path string) bool {
-	return r.Contains(path) && (r.pattern == nil || r.pattern.MatchString(path))
+	return r.Contains(path) && (r.pattern == "" || doublestar.MatchUnvalidated(r.pattern, path))
 }
 
 // UniquePaths returns the paths of roots without duplicates.
