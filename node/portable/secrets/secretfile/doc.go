@@ -3,6 +3,8 @@
 //
 // Some file names are conclusive. Other files are parsed, JSON and YAML by package appfile, so that a site's own data and public
 // certificates are still served. JavaScript is never executed here: its literals, variables and imports are analyzed statically.
+// Node.js evaluates only the app file of a deploy. Without this analysis, a site would serve the secrets.json that a script in its folder
+// imports, and a deploy would upload that of any second app file.
 //
 // Concurrency: all functions are pure, apart from calling the ReadFunc that they are given.
 //
