@@ -77,7 +77,7 @@ func TestNoByteBeforeTheAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := handshake.Read(bytes.NewReader(words[:k]), peer, 0)
+	p, err := handshake.Read(bytes.NewReader(words[:k]))
 	if err != nil || p.App != app || p.Key != key || p.Client != c.LocalAddr().(*net.TCPAddr).AddrPort() {
 		t.Fatalf("%+v, %v", p, err)
 	}
@@ -336,7 +336,7 @@ func TestFullPeerRefusesInTime(t *testing.T) {
 		t.Helper()
 		c := b.dialLine("b")
 		_ = c.SetDeadline(time.Now().Add(forward.ResponseTimeout))
-		if got, err := exchange(c, handshake.Preamble{App: app, Key: key}, 0); err != nil || got != want {
+		if got, err := exchange(c, handshake.Preamble{App: app, Key: key}); err != nil || got != want {
 			t.Fatalf("got %v, %v, want %v", got, err, want)
 		}
 		return c
@@ -350,7 +350,7 @@ func TestFullPeerRefusesInTime(t *testing.T) {
 	mute.die()
 	for _, c := range waiting {
 		_ = c.SetDeadline(time.Now().Add(limit))
-		if got, err := readAnswer(c, 0); err != nil || got != handshake.Refused {
+		if got, err := readAnswer(c); err != nil || got != handshake.Refused {
 			t.Errorf("after the worker's death: %v, %v", got, err)
 		}
 	}

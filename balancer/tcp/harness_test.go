@@ -2,7 +2,6 @@ package tcp
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io"
 	"net"
@@ -38,7 +37,6 @@ type bench struct {
 	nodes map[string]*tnode
 	wg    sync.WaitGroup // of everything a test starts
 	ends  []func()
-	signs bool // the streams between the nodes are signed
 }
 
 // tnode is one node: the data path, and how peers reach it.
@@ -91,9 +89,6 @@ func (b *bench) node(name string, o Options) *tnode {
 	if n.forwards, err = net.Listen("tcp", listenAddr); err != nil {
 		b.t.Fatal(err)
 	}
-	if b.signs {
-		n.forwards = signingListener{n.forwards}
-	}
 	go func() { n.served <- n.srv.ServeForwards(n.forwards) }()
 	b.set(name, n)
 	return n
@@ -106,29 +101,7 @@ func (b *bench) dial(ctx context.Context, node string) (net.Conn, error) {
 	if n == nil {
 		return nil, errors.New("no such node")
 	}
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", n.forwards.Addr().String())
-	if err == nil && b.signs {
-		c = signing{c.(*net.TCPConn)}
-	}
-	return c, err
-}
-
-// signing is a stream whose two ends share a secret.
-type signing struct{ *net.TCPConn }
-
-func (signing) Sign(purpose string, message []byte) []byte {
-	sum := sha256.Sum256(append([]byte("secret "+purpose+" "), message...))
-	return sum[:]
-}
-
-type signingListener struct{ net.Listener }
-
-func (l signingListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return signing{c.(*net.TCPConn)}, nil
+	return new(net.Dialer).DialContext(ctx, "tcp", n.forwards.Addr().String())
 }
 
 // set has the peers find a node under a name, or none if n is nil.
@@ -286,20 +259,18 @@ func (b *bench) dialLine(node string) net.Conn {
 	return framed{c}
 }
 
-// exchange asks, as the how-manieth question on the stream, and reads the first answer.
-func exchange(peer net.Conn, p handshake.Preamble, turn int) (answer byte, err error) {
-	if _, err := peer.Write(handshake.Ask(peer, turn, p)); err != nil {
+// exchange asks, and reads the first answer.
+func exchange(peer net.Conn, p handshake.Preamble) (answer byte, err error) {
+	if _, err := peer.Write(p.Append(nil)); err != nil {
 		return 0, err
 	}
-	return readAnswer(peer, turn)
+	return readAnswer(peer)
 }
 
-func readAnswer(peer net.Conn, turn int) (byte, error) {
-	b := make([]byte, 1+handshake.MACSize(peer))
-	if _, err := io.ReadFull(peer, b); err != nil {
-		return 0, err
-	}
-	return handshake.Check(peer, turn, b)
+func readAnswer(peer net.Conn) (byte, error) {
+	var b [1]byte
+	_, err := io.ReadFull(peer, b[:])
+	return b[0], err
 }
 
 // connected returns both ends of a connection, which are the caller's.

@@ -60,7 +60,7 @@ func (c *conn) markQueued() bool {
 	return c.in.Queue()
 }
 
-// DropStreams closes the idle streams to an unreachable peer. An empty node means all peers, for when the encryption changes.
+// DropStreams closes the idle streams to an unreachable peer.
 func (s *Server) DropStreams(node string) { s.transport.peers.Drop(node) }
 
 // CutPeer resets the matching connections to or from a peer that is unreachable in at least one direction. Their clients would otherwise

@@ -12,33 +12,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A peer stream is dialed once and reused for many connections, with or without signatures.
+// A peer stream is dialed once and reused for many connections.
 func TestLinesAreKept(t *testing.T) {
-	for name, signs := range map[string]bool{"bare": false, "signed": true} {
-		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			b.signs = signs
-			var dials atomic.Int64
-			n := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
-				dials.Add(1)
-				return b.dial(ctx, node)
-			}})
-			m := b.node("b", Options{})
-			n.hears("b")
-			m.workers(b.listening("w1", saying("w1")))
-			for range 100 {
-				if got := ask(t, n.connect(), "x"); got != "w1:x" {
-					t.Fatalf("got %q", got)
-				}
-			}
-			if k := dials.Load(); k > 8+4 { // a client may arrive before the node has seen the previous one close
-				t.Errorf("%d lines were dialed for connections that came one after the other", k)
-			}
-			n.runClients(t, 8, 50)
-			if k := dials.Load(); k > 32+8 {
-				t.Errorf("%d lines were dialed for 8 connections at a time", k)
-			}
-		})
+	b := newBench(t)
+	var dials atomic.Int64
+	n := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
+		dials.Add(1)
+		return b.dial(ctx, node)
+	}})
+	m := b.node("b", Options{})
+	n.hears("b")
+	m.workers(b.listening("w1", saying("w1")))
+	for range 100 {
+		if got := ask(t, n.connect(), "x"); got != "w1:x" {
+			t.Fatalf("got %q", got)
+		}
+	}
+	if k := dials.Load(); k > 8+4 { // a client may arrive before the node has seen the previous one close
+		t.Errorf("%d lines were dialed for connections that came one after the other", k)
+	}
+	n.runClients(t, 8, 50)
+	if k := dials.Load(); k > 32+8 {
+		t.Errorf("%d lines were dialed for 8 connections at a time", k)
 	}
 }
 

@@ -58,31 +58,26 @@ func TestStuckPeer(t *testing.T) {
 
 // Repeated refusals by a peer without workers, and the success that follows, reuse the open streams.
 func TestRefusalCostsNoStream(t *testing.T) {
-	for name, signs := range map[string]bool{"bare": false, "signed": true} {
-		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			b.signs = signs
-			var dials atomic.Int64
-			n, m := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
-				dials.Add(1)
-				return b.dial(ctx, node)
-			}}), b.node("b", Options{})
-			m.bal.Picker(app)
-			for range 20 {
-				if err := n.requestForward("b", limit); !errors.Is(err, forward.ErrRefused) {
-					t.Fatalf("got %v", err)
-				}
-			}
-			m.workers(b.listening("w1", saying("w1")))
-			if err := n.requestForward("b", limit); err != nil {
-				t.Errorf("a worker has come: %v", err)
-			}
-			if d := dials.Load(); d > 3 {
-				t.Errorf("%d streams were opened", d)
-			}
-			m.idle()
-		})
+	b := newBench(t)
+	var dials atomic.Int64
+	n, m := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
+		dials.Add(1)
+		return b.dial(ctx, node)
+	}}), b.node("b", Options{})
+	m.bal.Picker(app)
+	for range 20 {
+		if err := n.requestForward("b", limit); !errors.Is(err, forward.ErrRefused) {
+			t.Fatalf("got %v", err)
+		}
 	}
+	m.workers(b.listening("w1", saying("w1")))
+	if err := n.requestForward("b", limit); err != nil {
+		t.Errorf("a worker has come: %v", err)
+	}
+	if d := dials.Load(); d > 3 {
+		t.Errorf("%d streams were opened", d)
+	}
+	m.idle()
 }
 
 // No connection is offered to a second target (hedged) once the budget for hedging is used up.
@@ -96,49 +91,5 @@ func TestHedgesAreBounded(t *testing.T) {
 	}
 	if st := n.srv.Stats(); st.Unhedged != 1 || n.srv.stats.mayHedge() {
 		t.Errorf("%+v", st)
-	}
-}
-
-// An unsigned response is rejected on a stream that requires signatures.
-func TestForgedAnswerIsAFailure(t *testing.T) {
-	unsigned := append([]byte{handshake.Accepted}, make([]byte, handshake.MACSize(signingPipe{}))...)
-	if a, err := handshake.Check(signingPipe{}, 0, unsigned); !errors.Is(err, handshake.ErrForged) {
-		t.Errorf("answer %d was taken, %v", a, err)
-	}
-}
-
-// A forward request without a valid signature gets no response.
-func TestUnsignedPreambleIsDropped(t *testing.T) {
-	b := newBench(t)
-	b.signs = true
-	m := b.node("b", Options{})
-	m.workers(b.passing("w1", accepts, saying("w1")))
-	c := b.dialLine("b")
-	if _, err := c.Write(append(handshake.Preamble{App: app, Key: key}.Append(nil), make([]byte, 32)...)); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := c.Read(make([]byte, 1)); err == nil {
-		t.Errorf("%d bytes of an answer came", n)
-	}
-	if st := m.srv.Stats(); st.Accepted != 0 {
-		t.Errorf("%+v", st)
-	}
-}
-
-type signingPipe struct{ net.Conn }
-
-func (signingPipe) Sign(purpose string, message []byte) []byte {
-	return signing{}.Sign(purpose, message)
-}
-
-// A replayed response to the previous request is rejected as forged.
-func TestOldAnswersMeanNothing(t *testing.T) {
-	ours, theirs := net.Pipe()
-	defer ours.Close()
-	defer theirs.Close()
-	peer := signingPipe{theirs}
-	go func() { _, _ = ours.Write(handshake.Answer(peer, 0, handshake.Accepted)) }()
-	if a, err := readAnswer(peer, 1); !errors.Is(err, handshake.ErrForged) {
-		t.Errorf("answer %d was taken, %v", a, err)
 	}
 }

@@ -101,7 +101,7 @@ func TestForwardWithoutARelayIsRefused(t *testing.T) {
 	n.srv.relays <- struct{}{}
 	for _, name := range []string{app, "unknown"} {
 		peer := b.dialLine("a")
-		got, err := exchange(peer, handshake.Preamble{App: name, Key: key, Client: addrOf("127.0.0.8:1")}, 0)
+		got, err := exchange(peer, handshake.Preamble{App: name, Key: key, Client: addrOf("127.0.0.8:1")})
 		if got != handshake.Refused || err != nil {
 			t.Errorf("%s: got %v, %v, want a refusal", name, got, err)
 		}

@@ -33,7 +33,6 @@ const (
 	haproxyHTTP  = "haproxy http"
 	haproxyTLS   = "haproxy tls"
 	caddy        = "caddy"
-	meshTLS      = "meshnode tls"
 	meshHTTP     = "meshnode http"
 	meshHTTP2    = "meshnode http, two servers"
 	nginxHTTPS   = "nginx https"
@@ -53,11 +52,11 @@ func proxyJobs() []job {
 			out = append(out, job{Kind: kind, Name: name, Mode: mode, Contender: w})
 		}
 	}
-	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, meshTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS, meshHTTPS, nginxEdge, meshEdge)
-	add(kindForward, toNode, "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
+	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS, meshHTTPS, nginxEdge, meshEdge)
+	add(kindForward, toNode, "", nginx, haproxy, meshnode, nginxHTTP, meshHTTP)
 	out = append(out, workerTimeJobs()...)
 	add(kindIdleFront, idleFront, "", nginx, haproxy, meshnode)
-	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, meshTLS, nginxHTTP, meshHTTP)
+	add(kindHeld, "idle connections", "", nginx, haproxy, meshnode, nginxHTTP, meshHTTP)
 	add(kindHTTP2, "http2", "", nginxHTTPS, haproxyHTTPS, meshHTTPS)
 	add(kindFiles, filesName, "", nginxHTTPS, meshHTTPS)
 	add(kindFiles, filesName, guardedFiles, nginxHTTPS, meshHTTPS)

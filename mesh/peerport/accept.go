@@ -76,7 +76,8 @@ func (m *Mux) welcome(ctx context.Context, c *net.TCPConn) (net.Conn, Protocol, 
 		return nil, "", err
 	}
 	if isMagic(first) { // a TLS record begins otherwise
-		return m.welcomeSigned(ctx, c, first)
+		sendRefusal(ctx, c, statusSecure)
+		return nil, "", ErrPeerInsecure
 	}
 	conn := &secureConn{Conn: tlsconn.Server(c, first, m.secure.Load().server)}
 	if err := conn.HandshakeContext(ctx); err != nil {

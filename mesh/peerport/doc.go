@@ -24,7 +24,7 @@
 // Files in reading order: key.go (the cluster key and what is derived from it), identity.go (a peer's identity), mux.go (life, Dial), accept.go (the
 // accepting side), spare.go (refusing without a free descriptor), roles.go (permissions), listener.go (the queues of accepted streams), tls.go
 // (the secure handshake), secure.go (a secure stream), unacked.go (bytes that the peer has not acknowledged), certificate.go (authority and leaf),
-// preamble.go (the insecure handshake and its codec), signed.go (forwards in plain text between nodes that hold the key), stranger.go (TLS for servers that
+// preamble.go (the insecure handshake and its codec), stranger.go (TLS for servers that
 // have no key yet), operator.go (operators with a certificate of their own), seal.go (values that only the key opens), rotate.go (another key in
 // place of the first), admission.go (the bound on handshakes), drain.go (closing without loss), metrics.go.
 package peerport

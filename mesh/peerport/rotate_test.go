@@ -7,31 +7,24 @@ import (
 	"testing"
 )
 
-// reaches says what becomes of a dial of each kind, and tells a whole exchange from a handshake that only one side likes.
+// reaches says what becomes of a dial, and tells a whole exchange from a handshake that only one side likes.
 func reaches(t *testing.T, from, to *Mux, l net.Listener) error {
 	t.Helper()
-	for _, dial := range []func() (net.Conn, error){
-		func() (net.Conn, error) { return from.Dial(t.Context(), Forward, to.Addr().String()) },
-		func() (net.Conn, error) { return from.DialSigned(t.Context(), to.Addr().String()) },
-	} {
-		c, err := dial()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if _, err := c.Write([]byte("x")); err != nil {
-			return err
-		}
-		s, err := l.Accept()
-		if err != nil {
-			return err
-		}
-		defer s.Close()
-		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
-			return err
-		}
+	c, err := from.Dial(t.Context(), Forward, to.Addr().String())
+	if err != nil {
+		return err
 	}
-	return nil
+	defer c.Close()
+	if _, err := c.Write([]byte("x")); err != nil {
+		return err
+	}
+	s, err := l.Accept()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	_, err = io.ReadFull(s, make([]byte, 1))
+	return err
 }
 
 // TestRotation takes two ports from one key to another, one step and one port at a time; they reach each other at every moment.
@@ -71,9 +64,6 @@ func TestRotation(t *testing.T) {
 		both(step.when)
 	}
 	if _, err := left.Dial(t.Context(), Forward, a.Addr().String()); !errors.Is(err, ErrWrongKey) {
-		t.Errorf("the old key: %v", err)
-	}
-	if _, err := left.DialSigned(t.Context(), a.Addr().String()); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the old key: %v", err)
 	}
 	if _, err := stays.Write([]byte("x")); err != nil {

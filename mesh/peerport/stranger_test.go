@@ -2,7 +2,6 @@ package peerport
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -154,19 +153,4 @@ func TestRoles(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	})
-}
-
-func TestSignedForwardsNeedTheRole(t *testing.T) {
-	k := newKey(t)
-	b := open(t, &k, "b")
-	b.Listen(Forward)
-	viewer, err := Open(Options{Bind: "127.0.0.1:0", Key: &k, Self: Identity{ID: "v", Name: "v", Role: "viewer"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer viewer.Close()
-	if c, err := viewer.DialSigned(context.Background(), b.Addr().String()); err == nil {
-		c.Close()
-		t.Error("a viewer opens a forward")
-	}
 }

@@ -19,7 +19,6 @@ var (
 // credentials is the secure side of a Mux: immutable after newCredentials. While the cluster key is replaced
 // there are two keys: this side signs with the first, and takes what is signed with either.
 type credentials struct {
-	keys      []Key
 	server    *tls.Config
 	strangers *tls.Config // for those who have no key yet
 	dialer    *tls.Config
@@ -45,7 +44,7 @@ func newCredentials(self Identity, key Key, also ...Key) (*credentials, error) {
 		}
 		pool.AddCert(other)
 	}
-	c := &credentials{keys: append([]Key{key}, also...), sessions: tls.NewLRUClientSessionCache(sessionsKept)}
+	c := &credentials{sessions: tls.NewLRUClientSessionCache(sessionsKept)}
 	c.server = &tls.Config{
 		MinVersion:       tls.VersionTLS13,
 		CurvePreferences: keyExchange(),

@@ -11,7 +11,7 @@ import (
 
 // Settings of the cluster, which every server follows. A key that is not set has its default.
 const (
-	// SettingForward is how forwards cross the network between servers: ForwardTLS, the default, or ForwardPlain.
+	// SettingForward has no effect: servers always forward with TLS. Stored configurations and scripts still name it.
 	SettingForward = "forward"
 	// SettingIdle is after which time without a byte a connection that crosses a server is reset, such as "1h"; "0", the default, is never.
 	SettingIdle = "idle_timeout"
@@ -63,8 +63,8 @@ var (
 
 // Values of SettingForward.
 const (
-	ForwardTLS   = "tls"   // ForwardTLS is mutual TLS.
-	ForwardPlain = "plain" // ForwardPlain is plain text between servers that have proved that they hold the cluster key.
+	ForwardTLS   = "tls"
+	ForwardPlain = "plain"
 )
 
 // MaxSettings is the largest number of settings in a cluster.

@@ -189,8 +189,8 @@ func (p *Pool) recheckAfter(to *peer, d time.Duration) {
 	}
 }
 
-// dial uses the permission that wait gave. It returns the pool's epoch with the connection.
-func (p *Pool) dial(node string) (c net.Conn, epoch int, err error) {
+// dial uses the permission that wait gave.
+func (p *Pool) dial(node string) (c net.Conn, err error) {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), ResponseTimeout+p.findTravelTime(node))
 	defer cancel()
@@ -207,7 +207,7 @@ func (p *Pool) dial(node string) (c net.Conn, epoch int, err error) {
 	to.dialEnded(time.Since(begun), fast, err == nil)
 	p.serveWaiters(to)
 	p.prunePeer(to)
-	return c, p.epoch, err
+	return c, err
 }
 
 // Unreachable lists the peers whose last dial failed.

@@ -44,7 +44,7 @@ func queueClients(clients int, peers []string, firstUp time.Duration) (dialed in
 					return
 				}
 				if err == nil {
-					_, _, err = p.dial(peer)
+					_, err = p.dial(peer)
 				}
 				if err == nil {
 					count.Add(1)
@@ -102,7 +102,7 @@ func TestRequestsPassSilentClients(t *testing.T) {
 				t.Error(err)
 				return 0
 			}
-			defer func() { _, _, _ = p.dial("a") }() // it never fails
+			defer func() { _, _ = p.dial("a") }() // it never fails
 			return time.Since(begun)
 		}
 		var wg sync.WaitGroup

@@ -40,7 +40,6 @@ type Pool struct {
 	inbound  map[idleCloser]bool
 	draining bool // new requests are left to the next node process
 	closed   bool
-	epoch    int // streams of an earlier epoch use outdated encryption and are not reused
 
 	newStreams int // accepted, and not yet passed on
 	lastAccept time.Time
@@ -97,7 +96,7 @@ func (p *Pool) putStream(s *stream) {
 	if dest.expiry == nil {
 		dest.expiry = time.AfterFunc(idleTimeout, func() { p.expireIdle(dest) })
 	}
-	if s.epoch != p.epoch || p.draining || len(dest.idle) >= maxIdle {
+	if p.draining || len(dest.idle) >= maxIdle {
 		s.wire.Close()
 		return
 	}
@@ -133,29 +132,26 @@ func (p *Pool) removeStream(s *stream) {
 	}
 }
 
-// Drop closes the idle streams to a node. An empty name means all nodes, and also closes busy streams when their connections end.
+// Drop closes the idle streams to a node.
 func (p *Pool) Drop(node string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if node == "" {
-		p.epoch++
-	}
-	for _, dest := range p.peers {
-		if node == "" || dest.name == node {
-			dest.closeIdle(0)
-		}
+	if dest := p.peers[node]; dest != nil {
+		dest.closeIdle(0)
 	}
 }
 
 // Drain leaves new requests to the next node process. Idle streams close immediately, busy streams when their connections end.
 func (p *Pool) Drain() {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.draining = true
 	for r := range p.inbound {
 		r.closeIfIdle()
 	}
-	p.mu.Unlock()
-	p.Drop("")
+	for _, dest := range p.peers {
+		dest.closeIdle(0)
+	}
 }
 
 // Close drains the pool and also refuses new streams. Busy streams end when the relay closes.

@@ -91,14 +91,9 @@ func TestDropClosesStreams(t *testing.T) {
 	if p.takeStream("b") != nil || p.takeStream("c") != c {
 		t.Fatal("want only the streams of one peer dropped")
 	}
-	p.Drop("")
-	p.putStream(c) // it was busy meanwhile
-	expectClosed(t, farC)
-	fresh, _ := open("c")
-	if p.putStream(fresh); p.takeStream("c") != fresh {
-		t.Error("a stream that was opened after the drop is not reused")
-	}
+	p.putStream(c)
 	p.Drain()
+	expectClosed(t, farC)
 	late, farLate := open("c")
 	p.putStream(late)
 	expectClosed(t, farLate)

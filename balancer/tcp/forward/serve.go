@@ -18,7 +18,6 @@ const maxHandshakes = 2048
 type Incoming struct {
 	handshake.Preamble
 	from *inboundStream
-	seq  int // the number of earlier requests on the stream
 }
 
 // idleCloser is an inbound stream, or one that is still in its handshake.
@@ -29,7 +28,7 @@ type newStream struct{ net.Conn }
 func (s *newStream) closeIfIdle() { s.Close() }
 
 // Queue notifies the peer that the connection is waiting for a busy worker. It returns false if the peer is gone.
-func (in *Incoming) Queue() bool { return in.from.sendResponse(in.seq, handshake.Queued) == nil }
+func (in *Incoming) Queue() bool { return in.from.sendResponse(handshake.Queued) == nil }
 
 // FirstBytes returns the client data that came with the peer's request: all or part of an HTTP request that is safe to repeat.
 func (in *Incoming) FirstBytes() []byte { return in.from.wire.EarlyData() }
@@ -42,10 +41,10 @@ func (in *Incoming) SkipFirstBytes(n int) {
 }
 
 // Refuse tells the peer that this server does not take the connection.
-func (in *Incoming) Refuse() { in.from.refuseConn(in.seq) }
+func (in *Incoming) Refuse() { in.from.refuseConn() }
 
 // Accept relays the connection to the worker's socket. After an error the caller still owns the socket and must call Refuse.
-func (in *Incoming) Accept(worker relay.Endpoint) error { return in.from.acceptConn(in.seq, worker) }
+func (in *Incoming) Accept(worker relay.Endpoint) error { return in.from.acceptConn(worker) }
 
 // Serve accepts the streams of peers until the listener or the pool is closed.
 func (p *Pool) Serve(ln net.Listener) error {
@@ -99,13 +98,13 @@ func (p *Pool) readHandshake(c net.Conn) {
 	pending := &newStream{c}
 	p.addInbound(pending)
 	_ = c.SetDeadline(time.Now().Add(2 * idleTimeout)) // the peer may keep the stream idle
-	_, err := handshake.Read(c, c, 0)
+	_, err := handshake.Read(c)
 	_ = c.SetDeadline(time.Time{})
 	p.removeInbound(pending)
 	<-p.handshakes
 	switch {
 	case errors.Is(err, handshake.ErrLine):
-		s := &inboundStream{signer: c, pool: p}
+		s := &inboundStream{addr: c.RemoteAddr(), pool: p}
 		p.addInbound(s) // first, because OnClosed unregisters it
 		s.mu.Lock()     // the loop may call s at once
 		s.wire, err = p.moveToLoop(c, p.opts.PeerOf(c), s, nil)
@@ -139,12 +138,11 @@ func (p *Pool) removeInbound(r idleCloser) {
 
 // inboundStream is the responding end of a reusable stream.
 type inboundStream struct {
-	signer net.Conn // used for MACs; wire owns the socket
-	pool   *Pool
-	wire   *relay.PeerStream
+	addr net.Addr
+	pool *Pool
+	wire *relay.PeerStream
 
 	mu    sync.Mutex // guards all below
-	seq   int        // the number of requests so far
 	state inboundState
 }
 
@@ -181,17 +179,18 @@ func (s *inboundStream) closeIfDraining() {
 // OnMessage implements relay.StreamHandler. Each message is a request from the peer.
 func (s *inboundStream) OnMessage(msg []byte) bool {
 	s.mu.Lock()
-	seq, prev := s.seq, s.state
-	s.seq, s.state = seq+1, max(prev, inboundFindingWorker)
+	prev := s.state
+	s.state = max(prev, inboundFindingWorker)
 	s.mu.Unlock()
-	switch preamble, err := handshake.Read(bytes.NewReader(msg), s.signer, seq); {
+	preamble, err := handshake.Read(bytes.NewReader(msg))
+	switch {
 	case err != nil || prev == inboundFindingWorker:
-		s.pool.opts.Logger.Debug("a stream without a valid request", "addr", s.signer.RemoteAddr(), "err", err)
+		s.pool.opts.Logger.Debug("a stream without a valid request", "addr", s.addr, "err", err)
 		s.wire.Close()
 	case prev == inboundRelaying: // a slow worker is still reading the previous connection
-		_ = s.sendResponse(seq, handshake.Refused) // an error ends the stream
+		_ = s.sendResponse(handshake.Refused) // an error ends the stream
 	default:
-		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s, seq: seq})
+		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s})
 	}
 	return false
 }
@@ -208,19 +207,19 @@ func (s *inboundStream) OnIdle() {
 // OnClosed implements relay.StreamHandler.
 func (s *inboundStream) OnClosed() { s.pool.removeInbound(s) }
 
-func (s *inboundStream) sendResponse(seq int, status byte) error {
-	return s.wire.SendMessage(handshake.Answer(s.signer, seq, status))
+func (s *inboundStream) sendResponse(status byte) error {
+	return s.wire.SendMessage([]byte{status})
 }
 
-func (s *inboundStream) refuseConn(seq int) {
+func (s *inboundStream) refuseConn() {
 	s.setState(inboundIdle) // first, because the next request may follow the response immediately
-	if s.sendResponse(seq, handshake.Refused) != nil {
+	if s.sendResponse(handshake.Refused) != nil {
 		s.wire.Close()
 	}
 	s.closeIfDraining()
 }
 
-func (s *inboundStream) acceptConn(seq int, worker relay.Endpoint) error {
+func (s *inboundStream) acceptConn(worker relay.Endpoint) error {
 	s.setState(inboundRelaying)
-	return s.wire.Carry(worker, handshake.Answer(s.signer, seq, handshake.Accepted))
+	return s.wire.Carry(worker, []byte{handshake.Accepted})
 }

@@ -23,13 +23,11 @@ type Stream interface {
 	Close() error
 }
 
-// stream is the requesting end of a reusable connection to a peer. Each request (handshake.Ask) offers the peer one client connection.
+// stream is the requesting end of a reusable connection to a peer. Each request offers the peer one client connection.
 type stream struct {
-	signer    net.Conn // used for MACs; wire owns the socket
 	pool      *Pool
 	node      string
 	wire      *relay.PeerStream
-	epoch     int       // Pool.epoch when dialed; outdated after an encryption change
 	idleSince time.Time // guarded by the pool's lock
 
 	mu        sync.Mutex // guards all below
@@ -41,11 +39,11 @@ type stream struct {
 
 // openStream dials a peer. The preface handshake.Line announces forwarded connections.
 func (p *Pool) openStream(node string) (*stream, error) {
-	c, epoch, err := p.dial(node)
+	c, err := p.dial(node)
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{signer: c, pool: p, node: node, epoch: epoch}
+	s := &stream{pool: p, node: node}
 	s.mu.Lock() // the loop may call s at once
 	defer s.mu.Unlock()
 	s.wire, err = p.moveToLoop(c, node, s, handshake.Line())
@@ -72,7 +70,7 @@ func (s *stream) sendRequest(req *Request) bool {
 	}
 	first := req.client.FirstWords(make([]byte, maxFirstBytes))
 	s.pending, s.sent = req, len(first)
-	msg := handshake.Ask(s.signer, s.seq, req.client.Preamble())
+	msg := req.client.Preamble().Append(nil)
 	s.mu.Unlock()
 	if s.wire.SendRequest(msg, first) == nil {
 		return true
@@ -112,19 +110,27 @@ func (s *stream) cancelRequest(req *Request) bool {
 
 // OnMessage implements relay.StreamHandler. Each message is a response from the peer.
 func (s *stream) OnMessage(msg []byte) (pause bool) {
-	s.mu.Lock()
-	req, cancelled := s.pending, s.withdrawn
-	status, err := handshake.Check(s.signer, s.seq, msg)
-	final := err == nil && (status == handshake.Accepted || status == handshake.Refused)
-	if final {
-		s.pending, s.seq, s.withdrawn = nil, s.seq+1, s.withdrawn && status == handshake.Accepted
-	}
-	s.mu.Unlock()
-	if err != nil || req == nil || !final && status != handshake.Queued {
+	if len(msg) != 1 {
 		s.wire.Close()
 		return false
 	}
-	if req.recordResponse(status); status == handshake.Refused {
+	status := msg[0]
+	final := status == handshake.Accepted || status == handshake.Refused
+	s.mu.Lock()
+	req, cancelled := s.pending, s.withdrawn
+	if final {
+		s.pending = nil
+		s.seq++
+		s.withdrawn = s.withdrawn && status == handshake.Accepted
+	}
+	s.mu.Unlock()
+	isKnown := final || status == handshake.Queued
+	if req == nil || !isKnown {
+		s.wire.Close()
+		return false
+	}
+	req.recordResponse(status)
+	if status == handshake.Refused {
 		s.pool.putStream(s)
 		req.deliverResult(nil, ErrRefused)
 	}

@@ -96,8 +96,8 @@ func readAddress(b []byte) netip.AddrPort {
 	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(b[16:]))
 }
 
-// read reads exactly the preamble, no byte more: what follows is the client's.
-func read(r io.Reader) (Preamble, error) {
+// Read reads exactly the preamble, no byte more: what follows is the client's.
+func Read(r io.Reader) (Preamble, error) {
 	var fixed [preambleFixed]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
 		return Preamble{}, fmt.Errorf("read a forward's preamble: %w", err)

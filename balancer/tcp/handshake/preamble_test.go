@@ -15,7 +15,7 @@ func TestPreambleVersions(t *testing.T) {
 	}
 	p.Local = netip.MustParseAddrPort("10.0.0.1:443")
 	for _, b := range [][]byte{plain, p.Append(nil)} {
-		got, err := read(bytes.NewReader(b))
+		got, err := Read(bytes.NewReader(b))
 		want := p
 		if b[2] == preamblePlain {
 			want.Local = netip.AddrPort{}
@@ -30,7 +30,7 @@ func TestNamesOfEveryLength(t *testing.T) {
 	for n := 1; n <= maxLongName; n++ {
 		p := Preamble{App: strings.Repeat("a", n), Key: "null:80:4"}
 		b := p.Append(nil)
-		if got, err := read(bytes.NewReader(b)); err != nil || got != p {
+		if got, err := Read(bytes.NewReader(b)); err != nil || got != p {
 			t.Fatalf("%d bytes: %+v, %v", n, got, err)
 		}
 		if n <= maxName && int(b[preambleFixed]) != n {
@@ -49,7 +49,7 @@ func FuzzPreamble(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := bytes.NewReader(b)
-		p, err := read(r)
+		p, err := Read(r)
 		if err != nil {
 			return
 		}
@@ -57,7 +57,7 @@ func FuzzPreamble(f *testing.F) {
 		if used > preambleFixed+preambleAddress+4+maxLongName+maxName {
 			t.Errorf("%d bytes were read", used)
 		}
-		again, err := read(bytes.NewReader(p.Append(nil)))
+		again, err := Read(bytes.NewReader(p.Append(nil)))
 		if err != nil || again != p {
 			t.Errorf("%+v becomes %+v, %v", p, again, err)
 		}

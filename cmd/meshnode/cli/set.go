@@ -19,7 +19,7 @@ func setVerb() verb {
 	return verb{
 		name: "set", args: "<setting>=<value>...", brief: "change settings of the whole cluster; without any, show them",
 		more:     describeSettings(),
-		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set forward=plain", "meshnode set idle_timeout=1h forward=tls"},
+		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set idle_timeout=1h deploy_rate=0"},
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
 			return func(ctx context.Context, c *console, in input) error {
@@ -52,10 +52,7 @@ func describeSettings() []string {
 		"                    others per second; 0 for no limit.",
 		"dns=name            the permanent servers answer DNS for this name, on port 53,",
 		"                    with the servers that should get visitors (default none).",
-		"forward=tls|plain   how connections go from server to server (default tls).",
-		"                    plain is for trusted networks: the servers prove to each",
-		"                    other that they have the cluster key, and the clients' bytes",
-		"                    are neither encrypted nor protected.",
+		"forward=tls|plain   has no effect: servers always forward with TLS.",
 		"http_port=port      where the sites of all apps are served (default 80).",
 		"https_port=port     where sites are served with TLS (default 443).",
 		"idle_timeout=time   reset a connection after this long without data, like 1h, if",

@@ -12,7 +12,6 @@ import (
 	"meshnode/cmd/meshnode/display/top"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/config"
-	"meshnode/store/spec"
 )
 
 func statusVerb() verb {
@@ -136,9 +135,6 @@ func headText(s api.Status, width int) string {
 	head.Row("leader", layout.OrDash(s.Leader))
 	head.Row("quorum", quorum)
 	head.Row("index", fmt.Sprint(s.Index))
-	if s.Settings[spec.SettingForward] == spec.ForwardPlain {
-		head.Row("forward", "plain text between servers")
-	}
 	for _, a := range s.Addresses {
 		head.Row("address", formatAddress(a))
 	}

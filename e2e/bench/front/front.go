@@ -84,7 +84,7 @@ const limitEach = 1_000_000
 // firstPort is the port of the first server behind a proxy.
 const firstPort = 9001
 
-// New returns the front of that name: "nginx", "nginx http", "haproxy", "haproxy http", "haproxy tls", "caddy", "meshnode", "meshnode tls", "meshnode http", "meshnode http, two servers";
+// New returns the front of that name: "nginx", "nginx http", "haproxy", "haproxy http", "haproxy tls", "caddy", "meshnode", "meshnode http", "meshnode http, two servers";
 // "nginx https", "haproxy https" and "meshnode https", which speak TLS with the clients; and "nginx http, log and limit" and "meshnode http, log and limit"; each with a policy behind a slash where it is to have another than its default. bin is meshnode's binary, dir a scratch folder.
 func New(name, bin, dir string) (Front, error) {
 	what, policy, _ := strings.Cut(name, "/")
@@ -109,8 +109,8 @@ func New(name, bin, dir string) (Front, error) {
 		p.setup, p.tls = haproxyTLS, true
 	case "caddy":
 		p.setup = caddy
-	case "meshnode", "meshnode tls":
-		return &Mesh{bin: bin, dir: dir, policy: policy, tls: what == "meshnode tls"}, nil
+	case "meshnode":
+		return &Mesh{bin: bin, dir: dir, policy: policy}, nil
 	case "meshnode http", "meshnode http, two servers":
 		return &Mesh{bin: bin, dir: dir, policy: policy, http: true, alone: what == "meshnode http"}, nil
 	case "meshnode https":

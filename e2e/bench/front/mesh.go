@@ -30,7 +30,6 @@ type Mesh struct {
 	bin    string
 	dir    string
 	policy string
-	tls    bool // bytes between nodes are encrypted, as by default
 	http   bool // each request is placed for itself
 	alone  bool // the node that clients come by runs the servers too
 	secure bool // clients speak TLS with it
@@ -68,11 +67,6 @@ func (m *Mesh) Open(ctx context.Context, s Service) error {
 	}
 	if err := m.whole(ctx); err != nil {
 		return err
-	}
-	if !m.tls {
-		if _, err := m.verb(ctx, "set", "forward=plain"); err != nil {
-			return err
-		}
 	}
 	if m.secure {
 		if err := m.certified(ctx); err != nil {

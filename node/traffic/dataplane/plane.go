@@ -235,17 +235,13 @@ func (p *Plane) applyRollouts(previous, c *spec.Cluster) bool {
 }
 
 func (p *Plane) watchSettings(ctx context.Context) {
-	forward, addresses := "", ""
+	addresses := ""
 	for c := range p.cluster.Store.Watch(ctx) {
 		p.Proxy.SetIdle(c.IdleTimeout())
 		p.requests.engine.SetKeepAlive(c.KeepAlive())
 		if a := c.Setting(spec.SettingAddress); a != addresses {
 			addresses = a
 			p.Datagrams.SyncFloating()
-		}
-		if f := c.Setting(spec.SettingForward); f != forward {
-			forward = f
-			p.Proxy.DropStreams("") // idle streams still use the old transport
 		}
 	}
 }
@@ -277,9 +273,6 @@ func (p *Plane) dialForward(ctx context.Context, node string) (net.Conn, error) 
 	m, ok := p.cluster.Members()[node]
 	if !ok {
 		return nil, fmt.Errorf("%s is no member", node)
-	}
-	if p.cluster.State().Setting(spec.SettingForward) == spec.ForwardPlain {
-		return p.cluster.Mux.DialSigned(ctx, m.Addr)
 	}
 	return p.cluster.Mux.Dial(ctx, peerport.Forward, m.Addr)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
 )
@@ -107,33 +108,35 @@ func seesForwardedClient(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	})
 }
 
-// Forwards in plain text between servers that have the key: the stream itself is the worker's, and the app sees the client all the same. TLS again
-// afterwards.
+// The setting forward=plain is accepted and has no effect. A server of the last release tries plain text first, and falls back to TLS.
 func TestPlainForwards(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
-	nodes := l.Cluster()
-	nodes[0].Must("set", "forward=plain")
-	nodes[0].Must("start", "-n", "web", "-i", "1", lab.App(t, "plain.js"))
-	seesForwardedClient(t, l, nodes)
-	for _, mode := range []string{"plain", "tls"} {
-		nodes[1].Must("set", "forward="+mode)
-		lab.Eventually(t, 5*time.Second, func() error {
-			for _, n := range nodes {
-				if out := n.Must("set").Out; !strings.Contains(out, "forward="+mode) {
-					return fmt.Errorf("%s: %s", n.Name, out)
-				}
-			}
-			return nil
-		})
-		by, err := lab.Many(l.Client(true), nodes[0].URL(3000, "/?ms=20"), 100, 8)
-		if err != nil || by["h2/0"] == 0 {
-			t.Errorf("%s: %v, %v, want some served by the other server", mode, by, err)
-		}
-		t.Logf("%s: %v", mode, by)
+	var nodes []*lab.Node
+	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t)} {
+		n := l.Host(i+1).Prepare("-join", l.Host(1).IP+":7946")
+		n.Program = program
+		n.Restart()
+		nodes = append(nodes, n)
 	}
-	nodes[0].Must("reload", "web")
+	for _, n := range nodes {
+		n.Voters(30*time.Second, 2, 1)
+	}
+	nodes[1].Must("set", "forward=plain")
+	for i, host := range nodes {
+		entry := nodes[1-i]
+		host.Must("start", "-n", "web", "-i", "1", "-on-node", host.Name, lab.App(t, "plain.js"))
+		lab.Eventually(t, 10*time.Second, func() error {
+			_, err := lab.Many(l.Client(true), entry.URL(3000, "/"), 1, 1)
+			return err
+		})
+		by, err := lab.Many(l.Client(true), entry.URL(3000, "/?ms=20"), 100, 8)
+		if err != nil || by[host.Name+"/0"] != 100 {
+			t.Errorf("through %s: %v, %v, want all served by %s", entry.Name, by, err, host.Name)
+		}
+		host.Must("delete", "web")
+	}
 }
 
 // A relayed connection on which no byte moves is reset after idle_timeout, and one that is used stays.
