@@ -39,7 +39,7 @@ func TestProxyTables(t *testing.T) {
 	text := proxyTables(all)
 	fileRows := len(listFileLoads("", "")) + len(listFileLoads("", guardedFiles)) - 4 // in place of their four jobs
 
-	if n, want := strings.Count(text, "\n| "), len(all)+6+fileRows+2*16; n != want { // six fronts of Node.js stand in two of the 16 tables
+	if n, want := strings.Count(text, "\n| "), len(all)+5+fileRows+2*16; n != want { // five fronts of Node.js stand in two of the 16 tables
 		t.Errorf("%d rows, want %d:\n%s", n, want, text)
 	}
 	for _, want := range []string{"apt-get install caddy", "| meshnode, round robin | ", "| haproxy tls | 1.50 |",
