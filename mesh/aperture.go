@@ -65,16 +65,16 @@ func samplePeers(self string, peers []string, size int) []string {
 // SetGroups names sets of peers of which this node follows a sample each, such as the servers that run an app. The caller must not change
 // them afterwards.
 func (m *Mesh) SetGroups(groups [][]string) {
-	old := m.keeper.groups.Load()
+	old := m.tracker.groups.Load()
 	if old == nil && len(groups) == 0 || old != nil && slices.EqualFunc(*old, groups, slices.Equal) {
 		return
 	}
-	m.keeper.groups.Store(&groups)
-	m.keeper.inbox.leave(func(*notes) bool { return true }) // clients may be waiting for the new links
+	m.tracker.groups.Store(&groups)
+	m.tracker.inbox.leave(func(*notes) bool { return true }) // clients may be waiting for the new links
 }
 
 // SampleSize returns how many peers of a group this node follows at least. A cluster with no more peers than that is fully linked.
-func (m *Mesh) SampleSize() int { return m.keeper.sampleSize }
+func (m *Mesh) SampleSize() int { return m.tracker.sampleSize }
 
 // SampleOf returns the members of a group that this node would follow, sorted by name.
 func (m *Mesh) SampleOf(group []string) []string {
@@ -84,7 +84,7 @@ func (m *Mesh) SampleOf(group []string) []string {
 // Widen enlarges the samples of a node that accepts more than its workers can do, and would overload a fixed few peers. work is the number
 // of short connections that it has open for each worker, forwarded ones included; up to 1 changes nothing.
 func (m *Mesh) Widen(work float64) {
-	m.keeper.width.Store(int32(min(math.Ceil(float64(m.SampleSize())*max(1, work)), math.MaxInt16)))
+	m.tracker.width.Store(int32(min(math.Ceil(float64(m.SampleSize())*max(1, work)), math.MaxInt16)))
 }
 
 // rendezvous is the weight of peer for self: FNV-1a of both names, mixed further because FNV's high bits hardly depend on the last bytes.

@@ -89,19 +89,19 @@ func (p *pulse) handleEcho(c net.Conn, at time.Time) {
 }
 
 // Farthest returns the longest round trip to a peer that this node follows.
-func (m *Mesh) Farthest() time.Duration { return time.Duration(m.keeper.farthest.Load()) }
+func (m *Mesh) Farthest() time.Duration { return time.Duration(m.tracker.farthest.Load()) }
 
-func (k *keeper) recordDistance(l *link, distance time.Duration) {
-	k.roster.entries[l.peer].distance = distance
+func (tr *tracker) recordDistance(l *link, distance time.Duration) {
+	tr.roster.entries[l.peer].distance = distance
 	farthest := distance
-	for name := range k.links {
-		e := k.roster.entries[name]
+	for name := range tr.links {
+		e := tr.roster.entries[name]
 		if e != nil {
 			farthest = max(farthest, e.distance)
 		}
 	}
-	k.farthest.Store(int64(farthest))
-	if k.call.distance != nil {
-		k.call.distance(l.peer, distance)
+	tr.farthest.Store(int64(farthest))
+	if tr.call.distance != nil {
+		tr.call.distance(l.peer, distance)
 	}
 }

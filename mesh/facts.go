@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// facts is what any goroutine may read: immutable snapshots behind atomic pointers. The keeper writes them, save for own, which SetCluster
+// facts is what any goroutine may read: immutable snapshots behind atomic pointers. The tracker writes them, save for own, which SetCluster
 // writes.
 type facts struct {
 	self    Member // as at Open; Cluster, Status and Since are out of date

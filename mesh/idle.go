@@ -19,10 +19,10 @@ func untilTick(d time.Duration) time.Duration {
 	return now.Truncate(d).Add(d).Sub(now)
 }
 
-// allStreamsAlive reports whether load records arrive on every link. It runs on the keeper, the goroutine that owns the member roster.
-func (k *keeper) allStreamsAlive() bool {
-	for name := range k.links {
-		if e := k.roster.entries[name]; e == nil || !e.streaming {
+// allStreamsAlive reports whether load records arrive on every link. It runs on the tracker, the goroutine that owns the member roster.
+func (tr *tracker) allStreamsAlive() bool {
+	for name := range tr.links {
+		if e := tr.roster.entries[name]; e == nil || !e.streaming {
 			return false
 		}
 	}
@@ -31,13 +31,13 @@ func (k *keeper) allStreamsAlive() bool {
 
 // gossipOwnLoad gossips this node's load record for peers that have no stream from it. While idle, it sends one record per
 // idleLoadInterval, or loadRepeats records if more than the load figures changed (own.tells).
-func (k *keeper) gossipOwnLoad(now time.Time) {
-	own := k.own.Load()
-	idle, _ := k.mesh.idle.get()
+func (tr *tracker) gossipOwnLoad(now time.Time) {
+	own := tr.own.Load()
+	idle, _ := tr.mesh.idle.get()
 	if own == nil {
 		return
 	}
-	last := &k.due.last
+	last := &tr.due.last
 	if !idle || last.at.IsZero() || own.tells(last.load) {
 		last.repeats = loadRepeats
 	}
@@ -46,7 +46,7 @@ func (k *keeper) gossipOwnLoad(now time.Time) {
 		return
 	}
 	*last = gossipedLoad{*own, now, max(0, last.repeats-1)}
-	k.gossipLoad(originOf(k.facts.self), *own)
+	tr.gossipLoad(originOf(tr.facts.self), *own)
 }
 
 type gossipedLoad struct {

@@ -25,13 +25,13 @@ type received struct {
 	load Load
 }
 
-// notes is what came in since the keeper last looked: per member only the last, which bounds it.
+// notes is what came in since the tracker last looked: per member only the last, which bounds it.
 type notes struct {
 	changes   map[string]change
 	conflicts map[string]conflict
 	loads     map[string]received
 	leaves    map[string]origin
-	joins     int // that are running; counted here, so that the keeper learns of a join's end together with its last member
+	joins     int // that are running; counted here, so that the tracker learns of a join's end together with its last member
 }
 
 func newNotes() notes {
@@ -43,7 +43,7 @@ func newNotes() notes {
 	}
 }
 
-// inbox takes notes from memberlist's callbacks, which run under memberlist's locks and must not wait, to the keeper.
+// inbox takes notes from memberlist's callbacks, which run under memberlist's locks and must not wait, to the tracker.
 type inbox struct {
 	poke chan struct{} // one place: there is something to take
 

@@ -39,8 +39,8 @@ func (m *Mesh) Join(ctx context.Context, addrs []string) (int, error) {
 	// The goroutines outlive a Join whose context ends: an exchange under way cannot be cut short. Close waits for them.
 	m.wait.Go(func() {
 		defer m.life.RUnlock()
-		m.keeper.inbox.addJoins(1)
-		defer m.keeper.inbox.addJoins(-1)
+		m.tracker.inbox.addJoins(1)
+		defer m.tracker.inbox.addJoins(-1)
 		var all sync.WaitGroup
 		for _, addr := range targets {
 			places <- struct{}{}
@@ -140,7 +140,7 @@ func (m *Mesh) Leave(ctx context.Context) error {
 	self := originOf(m.facts.self)
 	sent := make(chan struct{})
 	m.queue.QueueBroadcast(&broadcast{name: "leave/" + self.name, message: appendMessage(nil, kindLeave, self), sent: sent})
-	m.keeper.inbox.leave(func(n *notes) bool { return put(n.leaves, self.name, self, maxMembers) })
+	m.tracker.inbox.leave(func(n *notes) bool { return put(n.leaves, self.name, self, maxMembers) })
 	if m.facts.alive.Load() > 1 {
 		select {
 		case <-sent:
@@ -171,7 +171,7 @@ func (m *Mesh) Dismiss(name string) error {
 			return nil
 		case Failed:
 			from := originOf(member)
-			if !m.keeper.inbox.leave(func(n *notes) bool { return put(n.leaves, name, from, maxMembers) }) {
+			if !m.tracker.inbox.leave(func(n *notes) bool { return put(n.leaves, name, from, maxMembers) }) {
 				return fmt.Errorf("dismiss %s: too many notices at once", name)
 			}
 			return nil

@@ -29,7 +29,7 @@ const (
 	redialMax = 2 * time.Second
 )
 
-// linkEvent is what a link tells the keeper.
+// linkEvent is what a link tells the tracker.
 type linkEvent struct {
 	link *link
 	up   bool // the stream is alive
@@ -90,7 +90,7 @@ func (l *link) once(ctx context.Context) bool {
 	return l.follow(ctx, c)
 }
 
-// follow passes records to the keeper until the stream ends, falls silent for too long, or ctx ends. It closes c and waits for its reader.
+// follow passes records to the tracker until the stream ends, falls silent for too long, or ctx ends. It closes c and waits for its reader.
 func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 	ctx, cancel := context.WithCancel(parent)
 	p := &pulse{link: l, done: ctx.Done(), silence: time.NewTimer(firstRecord), echoes: make(chan time.Time, 1)}
@@ -166,7 +166,7 @@ func (p *pulse) handleSilence(c net.Conn) bool {
 	return true
 }
 
-// pulse is the state of one stream. Records go to the keeper from the goroutine that reads them: there are twenty a second from each peer, and
+// pulse is the state of one stream. Records go to the tracker from the goroutine that reads them: there are twenty a second from each peer, and
 // to wake another goroutine for each would cost more than all else that is done with it.
 type pulse struct {
 	link    *link
@@ -175,7 +175,7 @@ type pulse struct {
 	echoes  chan time.Time
 	meter   distanceMeter // belongs to steer
 
-	mu    sync.Mutex // held while the keeper is told, so that it hears of ups and downs in their order
+	mu    sync.Mutex // held while the tracker is told, so that it hears of ups and downs in their order
 	alive bool       // a record has come
 	up    bool
 	long  bool      // it has been down for long enough to ask whether the way is cut
@@ -273,7 +273,7 @@ func confirmed(c net.Conn) bool {
 	return err != nil || n == 0
 }
 
-// tell hands an event to the keeper, unless done ends first: the keeper has then dropped the link.
+// tell hands an event to the tracker, unless done ends first: the tracker has then dropped the link.
 func (l *link) tell(e linkEvent, done <-chan struct{}) {
 	select {
 	case l.events <- e:

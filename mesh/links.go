@@ -5,54 +5,54 @@ import (
 	"time"
 )
 
-// linkEvents is how many events of links may wait for the keeper; links wait beyond it.
+// linkEvents is how many events of links may wait for the tracker; links wait beyond it.
 const linkEvents = 256
 
 // tend opens load streams to the peers of the aperture and drops those to others.
-func (k *keeper) tend(ctx context.Context, now time.Time) {
-	in := apertureInput{size: k.sampleSize, width: int(k.width.Load()), groups: k.groups.Load()}
-	peers := k.roster.peers(k.facts.cluster())
-	if k.roster.changed || in != k.apertureOf || len(peers) != k.peerCount {
-		k.aperture, k.apertureOf, k.peerCount = chooseAperture(k.facts.self.Name, peers, in), in, len(peers)
+func (tr *tracker) tend(ctx context.Context, now time.Time) {
+	in := apertureInput{size: tr.sampleSize, width: int(tr.width.Load()), groups: tr.groups.Load()}
+	peers := tr.roster.peers(tr.facts.cluster())
+	if tr.roster.changed || in != tr.apertureOf || len(peers) != tr.peerCount {
+		tr.aperture, tr.apertureOf, tr.peerCount = chooseAperture(tr.facts.self.Name, peers, in), in, len(peers)
 	}
-	for name, l := range k.links {
-		isCrowded, isWanted := k.aperture[name]
-		if !isWanted || k.roster.entries[name].member.Addr != l.addr {
-			k.unlink(l)
+	for name, l := range tr.links {
+		isCrowded, isWanted := tr.aperture[name]
+		if !isWanted || tr.roster.entries[name].member.Addr != l.addr {
+			tr.unlink(l)
 			continue
 		}
 		l.isCrowded.set(isCrowded)
 	}
-	k.announceUnfollowed()
-	mayBeLarge := k.isJoining || len(peers) > DefaultSampleSize
-	for name, isCrowded := range k.aperture {
-		if k.links[name] != nil || mayBeLarge && !k.takeLinkTurn(now) {
+	tr.announceUnfollowed()
+	mayBeLarge := tr.isJoining || len(peers) > DefaultSampleSize
+	for name, isCrowded := range tr.aperture {
+		if tr.links[name] != nil || mayBeLarge && !tr.takeLinkTurn(now) {
 			continue
 		}
-		e := k.roster.entries[name]
+		e := tr.roster.entries[name]
 		e.linked, e.wasLinked, e.streaming, e.downSince = true, true, false, now
 		linkCtx, cancel := context.WithCancel(ctx)
 		l := &link{
-			peer: name, addr: e.member.Addr, dial: k.dialLoad, events: k.events, meter: k.mesh.meter, log: k.mesh.log, cancel: cancel,
-			pace: &k.mesh.pace, distance: e.distance,
+			peer: name, addr: e.member.Addr, dial: tr.dialLoad, events: tr.events, meter: tr.mesh.meter, log: tr.mesh.log, cancel: cancel,
+			pace: &tr.mesh.pace, distance: e.distance,
 		}
 		l.isCrowded.set(isCrowded)
-		k.links[name] = l
-		k.wait.Go(func() { l.run(linkCtx) })
+		tr.links[name] = l
+		tr.wait.Go(func() { l.run(linkCtx) })
 	}
 }
 
 // announceUnfollowed tells OnUnfollow of the live peers that have left the aperture, so that their silence is not held against them.
-func (k *keeper) announceUnfollowed() {
-	for name, e := range k.roster.entries {
-		_, isWanted := k.aperture[name]
+func (tr *tracker) announceUnfollowed() {
+	for name, e := range tr.roster.entries {
+		_, isWanted := tr.aperture[name]
 		if !e.wasLinked || isWanted || !e.alive {
 			continue
 		}
 		e.wasLinked = false
-		k.announce(e)
-		if k.call.unfollow != nil {
-			k.call.unfollow(name)
+		tr.announce(e)
+		if tr.call.unfollow != nil {
+			tr.call.unfollow(name)
 		}
 	}
 }
@@ -65,64 +65,64 @@ const linkInterval = 500 * time.Millisecond
 func (m *Mesh) SetHasApps(has bool) { m.noApps.set(!has) }
 
 // takeLinkTurn reports whether a link may be opened now.
-func (k *keeper) takeLinkTurn(now time.Time) bool {
-	if noApps, _ := k.mesh.noApps.get(); noApps && !k.mesh.isAlert() && now.Before(k.due.link) {
+func (tr *tracker) takeLinkTurn(now time.Time) bool {
+	if noApps, _ := tr.mesh.noApps.get(); noApps && !tr.mesh.isAlert() && now.Before(tr.due.link) {
 		return false
 	}
-	k.due.link = now.Add(linkInterval)
+	tr.due.link = now.Add(linkInterval)
 	return true
 }
 
 // unlink ends a link; what it still had to say is not heard any more.
-func (k *keeper) unlink(l *link) {
+func (tr *tracker) unlink(l *link) {
 	l.cancel()
-	delete(k.links, l.peer)
-	if e := k.roster.entries[l.peer]; e != nil {
+	delete(tr.links, l.peer)
+	if e := tr.roster.entries[l.peer]; e != nil {
 		e.linked, e.streaming = false, false
 	}
 }
 
 // hear takes in what a link said.
-func (k *keeper) hear(e linkEvent, now time.Time) {
-	if k.links[e.link.peer] != e.link {
+func (tr *tracker) hear(e linkEvent, now time.Time) {
+	if tr.links[e.link.peer] != e.link {
 		return
 	}
 	if e.distance > 0 {
-		k.recordDistance(e.link, e.distance)
+		tr.recordDistance(e.link, e.distance)
 		return
 	}
-	peer := k.roster.entries[e.link.peer]
+	peer := tr.roster.entries[e.link.peer]
 	if e.cut {
-		if k.call.reachable != nil {
-			k.call.reachable(e.link.peer, false)
+		if tr.call.reachable != nil {
+			tr.call.reachable(e.link.peer, false)
 		}
 		return
 	}
 	if peer.streaming && !e.up {
 		peer.downSince = now
 	}
-	if !peer.streaming && e.up && k.call.reachable != nil {
-		k.call.reachable(e.link.peer, true)
+	if !peer.streaming && e.up && tr.call.reachable != nil {
+		tr.call.reachable(e.link.peer, true)
 	}
 	peer.streaming = e.up
 	if e.load != nil && (peer.isNews(*e.load, e.from) || peer.completedBy(*e.load, e.from)) {
 		peer.partial = false
-		k.accept(peer, *e.load, e.from, e.at)
+		tr.accept(peer, *e.load, e.from, e.at)
 	}
-	k.announce(peer)
+	tr.announce(peer)
 }
 
 // accept stores a peer's record and passes it on.
-func (k *keeper) accept(e *entry, l Load, from int64, at time.Time) {
+func (tr *tracker) accept(e *entry, l Load, from int64, at time.Time) {
 	e.load, e.from = &PeerLoad{Load: l, ReceivedAt: at, Link: e.up}, from
-	k.loadsChanged = true
-	if k.call.load != nil {
-		k.call.load(e.member.Name, l, at)
+	tr.loadsChanged = true
+	if tr.call.load != nil {
+		tr.call.load(e.member.Name, l, at)
 	}
 }
 
 // announce tells OnLink where a peer's link has changed.
-func (k *keeper) announce(e *entry) {
+func (tr *tracker) announce(e *entry) {
 	up := e.alive && e.streaming && e.load != nil && !e.load.Draining
 	if up == e.up {
 		return
@@ -133,9 +133,9 @@ func (k *keeper) announce(e *entry) {
 		changed.Link = up
 		e.load = &changed
 	}
-	k.loadsChanged = true
-	if k.call.link != nil {
-		k.call.link(e.member.Name, up)
+	tr.loadsChanged = true
+	if tr.call.link != nil {
+		tr.call.link(e.member.Name, up)
 	}
 }
 

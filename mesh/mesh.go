@@ -74,7 +74,7 @@ type Mesh struct {
 	list      *memberlist.Memberlist
 	transport *transport
 	queue     *memberlist.TransmitLimitedQueue
-	keeper    *keeper
+	tracker   *tracker
 	keys      *memberlist.Keyring // nil without encryption
 	meter     *meter
 	log       hclog.Logger
@@ -115,7 +115,7 @@ func Open(o Options) (*Mesh, error) {
 	box := newInbox()
 	m.transport = newTransport(o, m.meter, m.log)
 	callbacks := &delegate{facts: facts, inbox: box, queue: m.queue, meter: m.meter}
-	m.keeper = newKeeper(m, box, o)
+	m.tracker = newTracker(m, box, o)
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
 		m.keys = config.Keyring
@@ -129,7 +129,7 @@ func Open(o Options) (*Mesh, error) {
 		return nil, fmt.Errorf("open the mesh: start gossip: %w", err)
 	}
 	m.transport.begin(o.Key != nil)
-	m.wait.Go(func() { m.keeper.run(m.ctx) })
+	m.wait.Go(func() { m.tracker.run(m.ctx) })
 	m.wait.Go(func() {
 		serveFeeds(m.ctx, o.LoadListener, &feeds{facts: facts, meter: m.meter, log: m.log, to: &m.report, asked: o.OnFollowed})
 	})
@@ -200,7 +200,7 @@ func (m *Mesh) Loads() map[string]PeerLoad { return maps.Clone(*m.facts.loads.Lo
 
 // Watch returns a channel that holds a poke whenever Members may have changed since the last receive, and one at the beginning. It is never
 // closed; it falls silent when ctx ends or the mesh is closed.
-func (m *Mesh) Watch(ctx context.Context) <-chan struct{} { return m.keeper.watchers.add(ctx) }
+func (m *Mesh) Watch(ctx context.Context) <-chan struct{} { return m.tracker.watchers.add(ctx) }
 
 // SetCluster says which cluster this node belongs to, once that is known, and tells the others. From then on members of another cluster are
 // refused, and those already met are no longer reported. It does not wait for the network.
@@ -236,7 +236,7 @@ func (m *Mesh) Report(l Load) {
 		l.Apps = slices.SortedFunc(slices.Values(l.Apps), byName)
 	}
 	m.facts.setLoad(l)
-	m.keeper.own.Store(&l)
+	m.tracker.own.Store(&l)
 	m.report.beats[paceFull].news()
 	if l.tells(m.report.last) {
 		m.report.beats[paceSlow].news()

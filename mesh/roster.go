@@ -18,7 +18,7 @@ const (
 	keepEarlyNotice = time.Minute
 )
 
-// entry is what the keeper knows of one member.
+// entry is what the tracker knows of one member.
 type entry struct {
 	member    Member
 	alive     bool      // by gossip
@@ -40,7 +40,7 @@ type notice struct {
 	at   time.Time
 }
 
-// roster is the table of members. It belongs to the keeper.
+// roster is the table of members. It belongs to the tracker.
 type roster struct {
 	self    string
 	entries map[string]*entry

@@ -77,7 +77,7 @@ type Store struct {
 	stream  *stream
 	leader  *leadership
 	disk    *disk
-	kept    chan struct{} // closed when the keeper has ended
+	kept    chan struct{} // closed when the goroutine that writes the local copy has ended
 	catchUp *catchUp
 	recovered
 	life

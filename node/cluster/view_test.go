@@ -44,8 +44,8 @@ func TestSelectionsOfMembers(t *testing.T) {
 	expect("permanent", v.PermanentPeers(), "b")
 	for count, want := range map[int]string{1: "b", 2: "b", 3: "ab", 9: "ab"} {
 		others, self := v.PickDutyServers(count)
-		if expect(fmt.Sprint(count, " keepers"), others, want); self != (count > 1) {
-			t.Errorf("is one of %d keepers: %v", count, self)
+		if expect(fmt.Sprint(count, " holders of copies"), others, want); self != (count > 1) {
+			t.Errorf("is one of %d holders of copies: %v", count, self)
 		}
 	}
 	if addr, ok := v.MemberAddr("d-1"); !ok || addr != "at d" || v.CountAlive() != 3 {

@@ -15,7 +15,7 @@ import (
 	"meshnode/node/portable/api"
 )
 
-func TestKeeperFetchesEachEntryOnce(t *testing.T) {
+func TestCopierFetchesEachEntryOnce(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	theirs := []api.AuditEntry{{Time: at, Node: "h1", App: "a"}, {Time: at.Add(time.Second), Node: "h3", App: "b"}}
 	b := withPeer(t, api.OpLocalAudit.Handle(func(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {

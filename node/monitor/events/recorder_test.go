@@ -64,7 +64,7 @@ func checkOnlyNewTroubleIsNews(t *testing.T) {
 		}
 	}
 	if origin.Alert(); !origin.alertPending.Load() || !wasWoken(origin) || !wasSignalled(origin.Alerts()) {
-		t.Error("an alert does not reach the watcher and the keepers")
+		t.Error("an alert does not reach the watcher and the holders of copies")
 	}
 	if _, err := replica.handleBatch(t.Context(), api.Request{}, api.EventBatch{}); err != nil || !wasSignalled(replica.Alerts()) {
 		t.Errorf("an empty batch is no alert: %v", err)

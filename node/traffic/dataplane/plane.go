@@ -53,7 +53,7 @@ type Options struct {
 	IsServiceInUse func(ctx context.Context, app string) (isInUse, isSure bool)
 	Deployed       Deployed
 	// Files passes an app's persistent files and folders, which outlast releases, from one worker to the next.
-	Files supervisor.FileKeeper
+	Files supervisor.FileTracker
 	// Primaries ensures that at most one instance of a service acts as primary.
 	Primaries *primaries.Board
 	TLS       TLS

@@ -14,7 +14,7 @@ import (
 
 func neverModified(string) uint64 { return 0 }
 
-func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
+func TestManagerServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 	const old, current = "/old-0a1b2c3d.js", "/new-0a1b2c3d.js"
 	chunks := newChunks(t)
 	bundles := []string{chunks.pack(t, "public"+old+"=former"), chunks.pack(t, "public"+current)}

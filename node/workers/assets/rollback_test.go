@@ -149,7 +149,7 @@ func TestFormerFileEndsAtTheCommitThatRemovesItsGuard(t *testing.T) {
 	})
 }
 
-func TestWaitingRequestGetsItsFileWhenTheKeeperStops(t *testing.T) {
+func TestWaitingRequestGetsItsFileWhenTheManagerStops(t *testing.T) {
 	withTwoReleases(t, firstScript, secondScript, func(t *testing.T, s *deployedSite) {
 		s.commit(s.second)
 		found := s.request("", firstScript)

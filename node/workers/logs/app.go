@@ -218,7 +218,7 @@ func (a *app) turnOver(f *file, at int64) error {
 	a.add(e)
 	a.prune(f.stem)
 	a.book.meter.count(metricRotated, 1)
-	poke(a.book.keeper.wake)
+	poke(a.book.compressor.wake)
 	return nil
 }
 

@@ -27,18 +27,18 @@ type Options struct {
 
 // Book is the output of all workers on this node.
 type Book struct {
-	o      Options
-	log    hclog.Logger
-	meter  meter
-	poll   *poller
-	blocks *blocks
-	gulps  sync.Pool // of *[]byte
-	hub    hub
-	last   atomic.Int64 // the last stamp
-	lost   atomic.Uint64
-	keeper *keeper
-	turns  chan struct{} // taken by a query while it runs
-	wg     sync.WaitGroup
+	o          Options
+	log        hclog.Logger
+	meter      meter
+	poll       *poller
+	blocks     *blocks
+	gulps      sync.Pool // of *[]byte
+	hub        hub
+	last       atomic.Int64 // the last stamp
+	lost       atomic.Uint64
+	compressor *compressor
+	turns      chan struct{} // taken by a query while it runs
+	wg         sync.WaitGroup
 
 	mu     sync.Mutex // guards the below
 	apps   map[string]*app
@@ -53,8 +53,8 @@ func Open(o Options) *Book {
 	if b.poll, err = newPoller(); err != nil {
 		b.log.Warn("workers' pipes are looked at by the clock", "err", err)
 	}
-	b.keeper = newKeeper(b)
-	b.wg.Go(b.keeper.run)
+	b.compressor = newCompressor(b)
+	b.wg.Go(b.compressor.run)
 	return b
 }
 
@@ -73,7 +73,7 @@ func (b *Book) Close() {
 			j.detach()
 		}
 	}
-	close(b.keeper.quit)
+	close(b.compressor.quit)
 	b.poll.close()
 	b.wg.Wait()
 }

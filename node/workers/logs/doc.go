@@ -7,7 +7,7 @@
 // A stored line is its time, one space and its text. The time is UTC and of fixed width: text order is time order. Every gulp has a time
 // of its own, so that "before" and "after" mean the same to a reader of files and to a follower.
 //
-//	worker -> pipe -> reader -> blocks -> writer -> file -> keeper: compressed, counted, removed
+//	worker -> pipe -> reader -> blocks -> writer -> file -> compressor: compressed, counted, removed
 //	                        \-> followers, each with a bounded buffer
 //
 // Why no library rotates the files: the cap counts all files of an app together, whoever writes them, and compression must leave the
@@ -23,7 +23,7 @@
 // once.
 //
 // Read book.go (all), folder.go (where an app's files are), slot.go, policy.go, app.go (an app's files and their cap), run.go (a process's pipes),
-// reader.go and poller.go (how they are read), split.go, sink.go (from a gulp to lines), block.go and file.go (from lines to a file), keeper.go
+// reader.go and poller.go (how they are read), split.go, sink.go (from a gulp to lines), block.go and file.go (from lines to a file), compressor.go
 // (compression), custom.go and moment.go (files as PM2 writes them), tail.go and cause.go (why a process has failed), follow.go,
 // query.go, back.go and archive.go (reading back), search.go and filter.go (searches), old.go (logs of deleted apps),
 // accesslog.go (a log that this process writes itself), metrics.go.

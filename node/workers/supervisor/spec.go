@@ -109,8 +109,8 @@ type Files struct {
 	Shared []string `json:"shared,omitempty"`  // Shared are the paths that outlast the release.
 }
 
-// FileKeeper is told of each process of a worker, in the slot's goroutine. It may block for its disk.
-type FileKeeper interface {
+// FileTracker is told of each process of a worker, in the slot's goroutine. It may block for its disk.
+type FileTracker interface {
 	// BeforeStart is called directly before a process starts. An error is a failed start.
 	BeforeStart(Spec) error
 	// Adopted is called in place of BeforeStart for a process of the node's former run.

@@ -54,8 +54,8 @@ type Hooks struct {
 	OnLoop func(w Worker, active, idle time.Duration)
 	// OnRequests is told what Node.js workers have counted; it must not block. It may be nil.
 	OnRequests func(app string, r *stats.Requests)
-	OnExit     func(Exit) // OnExit is told of every end of a worker's process; it must not block. It may be nil.
-	Files      FileKeeper // Files may be nil.
+	OnExit     func(Exit)  // OnExit is told of every end of a worker's process; it must not block. It may be nil.
+	Files      FileTracker // Files may be nil.
 
 	// OnCrash is told of a ready worker that has ended by itself, and reports whether it was serving a client. It may be nil.
 	OnCrash func(Exit) (wasServing bool)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Intervals of the keeper.
+// Intervals of the tracker.
 const (
 	// tickInterval is how often statuses are assessed.
 	tickInterval = 250 * time.Millisecond
@@ -24,7 +24,7 @@ const (
 	flushInterval = time.Second
 )
 
-// callbacks are what the keeper tells others; each may be nil.
+// callbacks are what the tracker tells others; each may be nil.
 type callbacks struct {
 	load      func(peer string, l Load, receivedAt time.Time)
 	link      func(peer string, up bool)
@@ -34,8 +34,8 @@ type callbacks struct {
 	unfollow  func(peer string)
 }
 
-// keeper is the one goroutine that owns the roster, the links and the records, and calls the callbacks.
-type keeper struct {
+// tracker is the one goroutine that owns the roster, the links and the records, and calls the callbacks.
+type tracker struct {
 	mesh     *Mesh
 	facts    *facts
 	inbox    *inbox
@@ -66,8 +66,8 @@ type keeper struct {
 	wait         sync.WaitGroup // links and the reconnecting goroutine
 }
 
-func newKeeper(m *Mesh, box *inbox, o Options) *keeper {
-	return &keeper{
+func newTracker(m *Mesh, box *inbox, o Options) *tracker {
+	return &tracker{
 		mesh: m, facts: m.facts, inbox: box, dialLoad: o.DialLoad,
 		call:     callbacks{o.OnLoad, o.OnLink, o.OnReachable, o.OnConflict, o.OnDistance, o.OnUnfollow},
 		watchers: newWatchers(), sampleSize: cmp.Or(o.SampleSize, DefaultSampleSize),
@@ -76,16 +76,16 @@ func newKeeper(m *Mesh, box *inbox, o Options) *keeper {
 }
 
 // run owns everything until ctx ends; then it waits for the links.
-func (k *keeper) run(ctx context.Context) {
-	defer k.wait.Wait()
+func (tr *tracker) run(ctx context.Context) {
+	defer tr.wait.Wait()
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
-	_, appsChanged := k.mesh.noApps.get()
+	_, appsChanged := tr.mesh.noApps.get()
 	for wasIdle := false; ; {
-		wanted, restChanged := k.mesh.pace.get()
-		followed, followersChanged := k.mesh.report.beats[paceFull].used.get()
-		idle := wanted != paceFull && !followed && k.allStreamsAlive()
-		if k.mesh.idle.set(idle); wasIdle && !idle {
+		wanted, restChanged := tr.mesh.pace.get()
+		followed, followersChanged := tr.mesh.report.beats[paceFull].used.get()
+		idle := wanted != paceFull && !followed && tr.allStreamsAlive()
+		if tr.mesh.idle.set(idle); wasIdle && !idle {
 			timer.Reset(tickInterval)
 		}
 		wasIdle = idle
@@ -94,21 +94,21 @@ func (k *keeper) run(ctx context.Context) {
 			return
 		case <-restChanged:
 		case <-appsChanged:
-			_, appsChanged = k.mesh.noApps.get()
-			k.settle(ctx) // clients need the links that were put off
+			_, appsChanged = tr.mesh.noApps.get()
+			tr.settle(ctx) // clients need the links that were put off
 		case <-followersChanged:
-		case <-k.inbox.poke:
-			k.read(k.inbox.take())
-			k.settle(ctx)
-		case e := <-k.events:
-			k.hear(e, time.Now())
-			for range len(k.events) {
-				k.hear(<-k.events, time.Now())
+		case <-tr.inbox.poke:
+			tr.read(tr.inbox.take())
+			tr.settle(ctx)
+		case e := <-tr.events:
+			tr.hear(e, time.Now())
+			for range len(tr.events) {
+				tr.hear(<-tr.events, time.Now())
 			}
-			k.settleLoads()
+			tr.settleLoads()
 		case <-timer.C:
-			k.settle(ctx)
-			k.tick(time.Now())
+			tr.settle(ctx)
+			tr.tick(time.Now())
 			every := tickInterval
 			if idle {
 				every = flushInterval
@@ -119,38 +119,38 @@ func (k *keeper) run(ctx context.Context) {
 }
 
 // read takes in what memberlist's callbacks left.
-func (k *keeper) read(n notes) {
+func (tr *tracker) read(n notes) {
 	now := time.Now()
-	k.isJoining = n.joins > 0
+	tr.isJoining = n.joins > 0
 	for _, c := range n.changes {
-		if k.roster.apply(c, now) {
-			if l := k.links[c.member.Name]; l != nil {
-				k.unlink(l)
+		if tr.roster.apply(c, now) {
+			if l := tr.links[c.member.Name]; l != nil {
+				tr.unlink(l)
 			}
-			k.loadsChanged = true
+			tr.loadsChanged = true
 		}
 	}
 	for _, from := range n.leaves {
 		// Our own notice is in the queue already, and Leave waits for that copy to be sent.
-		if k.roster.heed(from, now) && from.name != k.facts.self.Name {
-			k.mesh.gossipMessage("leave/"+from.name, appendMessage(nil, kindLeave, from))
+		if tr.roster.heed(from, now) && from.name != tr.facts.self.Name {
+			tr.mesh.gossipMessage("leave/"+from.name, appendMessage(nil, kindLeave, from))
 		}
 	}
 	for _, r := range n.loads {
-		k.gossiped(r, now)
+		tr.gossiped(r, now)
 	}
 	for _, c := range n.conflicts {
-		k.mesh.log.Debug("two nodes claim the same name", "node", c.existing.Name, "addr", c.existing.Addr, "peer", c.other.Addr)
-		if k.call.conflict != nil {
-			k.call.conflict(c.existing, c.other)
+		tr.mesh.log.Debug("two nodes claim the same name", "node", c.existing.Name, "addr", c.existing.Addr, "peer", c.other.Addr)
+		if tr.call.conflict != nil {
+			tr.call.conflict(c.existing, c.other)
 		}
 	}
 }
 
 // gossiped takes in a record that came by gossip, if it is news, and passes it on.
-func (k *keeper) gossiped(r received, now time.Time) {
-	e := k.roster.entries[r.from.name]
-	if e == nil || r.from.name == k.facts.self.Name || !e.alive || originOf(e.member) != r.from || !e.isNews(r.load, r.from.started) {
+func (tr *tracker) gossiped(r received, now time.Time) {
+	e := tr.roster.entries[r.from.name]
+	if e == nil || r.from.name == tr.facts.self.Name || !e.alive || originOf(e.member) != r.from || !e.isNews(r.load, r.from.started) {
 		return
 	}
 	l := r.load
@@ -164,10 +164,10 @@ func (k *keeper) gossiped(r received, now time.Time) {
 			l.Apps = overlay(e.load.Apps, l.Apps)
 		}
 	}
-	k.accept(e, l, r.from.started, now)
+	tr.accept(e, l, r.from.started, now)
 	e.partial = r.load.partial()
-	k.announce(e)
-	k.gossipLoad(r.from, r.load)
+	tr.announce(e)
+	tr.gossipLoad(r.from, r.load)
 }
 
 // overlay returns the known apps of a peer updated by a partial record.
@@ -178,75 +178,75 @@ func overlay(known, newer []AppLoad) []AppLoad {
 }
 
 // gossipLoad queues a record for gossip, where the cluster is small enough.
-func (k *keeper) gossipLoad(from origin, l Load) {
-	if n := k.facts.alive.Load(); n < 2 || n > loadGossipNodes {
+func (tr *tracker) gossipLoad(from origin, l Load) {
+	if n := tr.facts.alive.Load(); n < 2 || n > loadGossipNodes {
 		return
 	}
-	k.mesh.gossipMessage("load/"+from.name, append(appendMessage(nil, kindLoad, from), gossipRecord(l)...))
+	tr.mesh.gossipMessage("load/"+from.name, append(appendMessage(nil, kindLoad, from), gossipRecord(l)...))
 }
 
 // settle brings statuses, links and snapshots up to date.
-func (k *keeper) settle(ctx context.Context) {
+func (tr *tracker) settle(ctx context.Context) {
 	now := time.Now()
-	ours := k.facts.cluster()
-	k.tend(ctx, now)
-	for _, e := range k.roster.entries {
-		k.announce(e)
+	ours := tr.facts.cluster()
+	tr.tend(ctx, now)
+	for _, e := range tr.roster.entries {
+		tr.announce(e)
 	}
-	k.roster.assess(now)
-	k.settleLoads()
-	if !k.roster.changed {
+	tr.roster.assess(now)
+	tr.settleLoads()
+	if !tr.roster.changed {
 		return
 	}
-	k.roster.changed, k.due.last = false, gossipedLoad{} // a new member has no record yet
-	members, left := k.roster.members(ours), k.roster.left()
+	tr.roster.changed, tr.due.last = false, gossipedLoad{} // a new member has no record yet
+	members, left := tr.roster.members(ours), tr.roster.left()
 	alive := int64(0)
 	for _, m := range members {
 		if m.Status == Alive || m.Status == Suspect {
 			alive++
 		}
 	}
-	k.facts.alive.Store(alive)
-	k.facts.members.Store(&members)
-	k.facts.left.Store(&left)
-	k.watchers.poke()
+	tr.facts.alive.Store(alive)
+	tr.facts.members.Store(&members)
+	tr.facts.left.Store(&left)
+	tr.watchers.poke()
 }
 
 // settleLoads publishes the records if one has changed.
-func (k *keeper) settleLoads() {
-	if !k.loadsChanged {
+func (tr *tracker) settleLoads() {
+	if !tr.loadsChanged {
 		return
 	}
-	k.loadsChanged = false
-	loads := k.roster.loads(k.facts.cluster())
-	k.facts.loads.Store(&loads)
+	tr.loadsChanged = false
+	loads := tr.roster.loads(tr.facts.cluster())
+	tr.facts.loads.Store(&loads)
 }
 
 // tick does what is due by the clock.
-func (k *keeper) tick(now time.Time) {
-	if !now.Before(k.due.gossip) {
-		k.due.gossip = now.Add(untilTick(loadGossipInterval))
-		k.gossipOwnLoad(now)
+func (tr *tracker) tick(now time.Time) {
+	if !now.Before(tr.due.gossip) {
+		tr.due.gossip = now.Add(untilTick(loadGossipInterval))
+		tr.gossipOwnLoad(now)
 	}
-	if !now.Before(k.due.reconnect) {
-		k.due.reconnect = now.Add(reconnectInterval)
-		lost := k.roster.lost(k.facts.cluster())
-		if len(lost) > 0 && k.reconnecting.CompareAndSwap(false, true) {
+	if !now.Before(tr.due.reconnect) {
+		tr.due.reconnect = now.Add(reconnectInterval)
+		lost := tr.roster.lost(tr.facts.cluster())
+		if len(lost) > 0 && tr.reconnecting.CompareAndSwap(false, true) {
 			addr := lost[rand.N(len(lost))]
-			k.wait.Go(func() {
-				defer k.reconnecting.Store(false)
-				k.mesh.reconnect(addr)
+			tr.wait.Go(func() {
+				defer tr.reconnecting.Store(false)
+				tr.mesh.reconnect(addr)
 			})
 		}
 	}
-	if !now.Before(k.due.flush) {
-		k.due.flush = now.Add(untilTick(flushInterval))
+	if !now.Before(tr.due.flush) {
+		tr.due.flush = now.Add(untilTick(flushInterval))
 		up := 0
-		for _, e := range k.roster.entries {
+		for _, e := range tr.roster.entries {
 			if e.up {
 				up++
 			}
 		}
-		k.mesh.meter.flush(*k.facts.members.Load(), up)
+		tr.mesh.meter.flush(*tr.facts.members.Load(), up)
 	}
 }

@@ -21,41 +21,41 @@ const (
 
 var errStopped = errors.New("the node is ending")
 
-// keeper compresses files that have turned over, one at a time, the oldest first. What it does not get to goes by the policy as it is.
-type keeper struct {
+// compressor compresses files that have turned over, one at a time, the oldest first. What it does not get to goes by the policy as it is.
+type compressor struct {
 	book *Book
 	wake chan struct{}
 	quit chan struct{}
 }
 
-func newKeeper(b *Book) *keeper {
-	return &keeper{book: b, wake: make(chan struct{}, 1), quit: make(chan struct{})}
+func newCompressor(b *Book) *compressor {
+	return &compressor{book: b, wake: make(chan struct{}, 1), quit: make(chan struct{})}
 }
 
-func (k *keeper) run() {
+func (c *compressor) run() {
 	for {
 		select {
-		case <-k.wake:
-		case <-k.quit:
+		case <-c.wake:
+		case <-c.quit:
 			return
 		}
-		for a, e := k.next(); e != nil; a, e = k.next() {
-			err := k.compress(a, e)
+		for a, e := c.next(); e != nil; a, e = c.next() {
+			err := c.compress(a, e)
 			switch {
 			case errors.Is(err, errStopped):
 				return
 			case err != nil && !errors.Is(err, os.ErrNotExist): // it may have been removed for the cap
-				k.book.log.Warn("log file not compressed", "path", e.path, "err", err)
+				c.book.log.Warn("log file not compressed", "path", e.path, "err", err)
 			}
 		}
 	}
 }
 
 // next is the oldest file that is to be compressed.
-func (k *keeper) next() (of *app, oldest *entry) {
-	k.book.mu.Lock()
-	defer k.book.mu.Unlock()
-	for _, a := range k.book.apps {
+func (c *compressor) next() (of *app, oldest *entry) {
+	c.book.mu.Lock()
+	defer c.book.mu.Unlock()
+	for _, a := range c.book.apps {
 		a.mu.Lock()
 		for _, e := range a.entries {
 			if e.old && !e.gz && !e.bad && (oldest == nil || e.at < oldest.at) {
@@ -68,13 +68,13 @@ func (k *keeper) next() (of *app, oldest *entry) {
 }
 
 // compress puts a compressed file into the place of an old one.
-func (k *keeper) compress(a *app, e *entry) error {
+func (c *compressor) compress(a *app, e *entry) error {
 	a.mu.Lock()
 	e.bad = true // whatever happens, it is not tried twice
 	tmp := &entry{path: e.path + ".gz.tmp", stem: e.stem, ext: e.ext, open: true}
 	a.add(tmp)
 	a.mu.Unlock()
-	size, err := k.squeeze(a, e.path, tmp.path)
+	size, err := c.squeeze(a, e.path, tmp.path)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.drop(tmp.path)
@@ -88,8 +88,8 @@ func (k *keeper) compress(a *app, e *entry) error {
 		_ = rights.Remove(tmp.path)
 		return fmt.Errorf("compress: %w", err)
 	}
-	k.book.meter.count(metricBytes, uint64(e.size))
-	k.book.meter.count(metricGzip, uint64(size))
+	c.book.meter.count(metricBytes, uint64(e.size))
+	c.book.meter.count(metricGzip, uint64(size))
 	if err := rights.Remove(e.path); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("remove what is compressed: %w", err)
 	}
@@ -99,7 +99,7 @@ func (k *keeper) compress(a *app, e *entry) error {
 }
 
 // squeeze writes src to dst, compressed, and returns its size.
-func (k *keeper) squeeze(a *app, src, dst string) (int64, error) {
+func (c *compressor) squeeze(a *app, src, dst string) (int64, error) {
 	r, err := rights.Open(src)
 	if err != nil {
 		return 0, err
@@ -120,7 +120,7 @@ func (k *keeper) squeeze(a *app, src, dst string) (int64, error) {
 	for {
 		select {
 		case <-t.C:
-		case <-k.quit:
+		case <-c.quit:
 			return 0, errStopped
 		}
 		begun := time.Now()
