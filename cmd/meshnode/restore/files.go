@@ -145,19 +145,28 @@ func uploadReleaseChunks(ctx context.Context, client *api.Client, snap *Snapshot
 	return err
 }
 
+// isRestored reports whether the secret of this name comes back from a snapshot.
+func isRestored(name string, isOwnCluster bool) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	durable := []string{spec.ImportedPrefix, "acme/certificates/", spec.DeletedPrefix, spec.PreviewSettingsPrefix,
+		spec.HostSecretPrefix + "certificates/", spec.HostSecretPrefix + "chains/"}
+	switch {
+	case slices.ContainsFunc(durable, hasPrefix), name == "acme/eab", name == spec.NotifySecret:
+		return true
+	case hasPrefix("acme/acme/"):
+		return strings.Contains(name, "/users/") // the accounts
+	case hasPrefix(spec.DatabasePrefix), name == spec.ReplicasSecret, name == spec.SettingBackupBucket:
+		return !isOwnCluster // there, they are missing because somebody has deleted them
+	}
+	return false
+}
+
 // missingRecords returns the snapshot's certificates, ACME accounts, notification secret and operators that the cluster lacks. If the
 // snapshot is from this same cluster, a missing operator was revoked and is not restored.
 func missingRecords(current, snap *spec.Cluster) api.RestoredRecords {
 	out := api.RestoredRecords{Secrets: maps.Clone(snap.Secrets), Operators: maps.Clone(snap.Operators)}
 	maps.DeleteFunc(out.Secrets, func(name string, _ spec.Secret) bool {
-		// In its own cluster, these are missing because somebody has deleted them.
-		isInherited := strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret || name == spec.SettingBackupBucket
-		durable := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
-			name == spec.NotifySecret || strings.HasPrefix(name, spec.DeletedPrefix) || isInherited && current.ID != snap.ID ||
-			strings.HasPrefix(name, "acme/acme/") && strings.Contains(name, "/users/") ||
-			strings.HasPrefix(name, spec.PreviewSettingsPrefix) ||
-			strings.HasPrefix(name, spec.HostSecretPrefix+"certificates/") || strings.HasPrefix(name, spec.HostSecretPrefix+"chains/")
-		return !durable || current.Secrets[name].Text != ""
+		return !isRestored(name, current.ID == snap.ID) || current.Secrets[name].Text != ""
 	})
 	maps.DeleteFunc(out.Operators, func(name string, o spec.Operator) bool {
 		return current.ID == snap.ID || current.Operators[name].Serial != "" || o.Expires <= time.Now().Unix()

@@ -80,7 +80,8 @@ func listServers(snap *Snapshot) (pinned map[string][]spec.App, named []string) 
 func findBarredApp(apps []spec.App, m api.MemberStatus) string {
 	for _, app := range apps {
 		rule := spec.Placement{Zone: app.Placement.Zone, Tags: app.Placement.Tags}
-		if m.NoWorkers && !m.Drained || m.Temporary || !rule.Allows(m.Node, m.Zone, m.Tags) {
+		neverHasWorkers := m.NoWorkers && !m.Drained
+		if neverHasWorkers || m.Temporary || !rule.Allows(m.Node, m.Zone, m.Tags) {
 			return app.Name
 		}
 	}
@@ -116,10 +117,12 @@ func (s serverMapping) checkTarget(snap *Snapshot, node string, pinned []spec.Ap
 func (s serverMapping) moveAppsToFiles(current, want *spec.Cluster, snap *Snapshot) (stuck []string) {
 	for name, saved := range snap.State.Apps.All() {
 		old, exists := current.Apps.Lookup(name)
-		app, targets := want.Apps.Get(name), slices.Sorted(maps.Keys(s.restoredState(saved).Placed))
+		app := want.Apps.Get(name)
+		targets := slices.Sorted(maps.Keys(s.restoredState(saved).Placed))
 		placed := slices.Sorted(maps.Keys(old.Placed))
 		named := slices.Sorted(slices.Values(app.Placement.Nodes))
-		if !exists || len(targets) == 0 || slices.Equal(placed, targets) || slices.Equal(named, targets) {
+		isThere := slices.Equal(placed, targets) || slices.Equal(named, targets)
+		if !exists || len(targets) == 0 || isThere {
 			continue
 		}
 		hasFiles := slices.ContainsFunc(snap.Shared, func(f SharedFolder) bool { return holdsPinnedData(f, saved) })

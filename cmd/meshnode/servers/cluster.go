@@ -82,7 +82,8 @@ func Open(ctx context.Context, opts Options, named []string) (*Cluster, error) {
 	err = forEach(c.filterServers(func(s *server) bool { return s.inArgs }), func(s *server) error { return s.err })
 	if err == nil {
 		err = forEach(c.filterServers((*server).isReachable), func(s *server) error {
-			if s.err = c.startAgent(s); s.inArgs {
+			s.err = c.startAgent(s)
+			if s.inArgs { // only a server that the operator has named must answer
 				return s.err
 			}
 			if c.isForeign(s) {

@@ -29,12 +29,14 @@ func (p Plan) CheckFiles() (notes []string, err error) {
 		if len(p.current.Data[app.Bundle.Project]) > 0 && app.OwnsFoundData(after) {
 			app = app.WithFoundData(p.current.Data)
 		}
-		if !isMoved && !old.Stopped || !app.HasOwnFiles() {
+		mayLandElsewhere := isMoved || old.Stopped
+		if !mayLandElsewhere || !app.HasOwnFiles() {
 			continue
 		}
 		note, appErr := p.checkApp(old, app)
 		becomesPinned := app.Placement.Pinned && !old.Placement.Pinned && app.Placement.IsSingle()
-		if note == "" && appErr == nil && becomesPinned && !app.IsPreview() {
+		hasNoRemark := note == "" && appErr == nil
+		if hasNoRemark && becomesPinned && !app.IsPreview() {
 			note = describePin(app, p.current.Data.ServersOf(app.Bundle))
 		}
 		if note != "" {
@@ -47,7 +49,8 @@ func (p Plan) CheckFiles() (notes []string, err error) {
 
 // checkMissing refuses to move an app that waits for its files, because it would start without them.
 func (p Plan) checkMissing(old, app spec.App) error {
-	if p.LeaveFiles || !old.HasOneServer() || app.HasOneServer() && slices.Equal(old.Placement.Nodes, app.Placement.Nodes) {
+	stays := app.HasOneServer() && slices.Equal(old.Placement.Nodes, app.Placement.Nodes)
+	if p.LeaveFiles || !old.HasOneServer() || stays {
 		return nil
 	}
 	for _, lost := range p.current.Missing {
@@ -89,25 +92,37 @@ func RestoreWarnings(current Cluster, saved []spec.App) (notes []string) {
 }
 
 func (p Plan) checkApp(old, app spec.App) (note string, err error) {
-	dataNodes, targets := p.current.Data.ServersOf(app.Bundle), p.predictServers(app)
-	isTarget := func(node string) bool { _, runs := targets[node]; return runs }
+	dataNodes := p.current.Data.ServersOf(app.Bundle)
+	targets := p.predictServers(app)
+	isTarget := func(node string) bool {
+		_, runs := targets[node]
+		return runs
+	}
+	wasRunning := old.Name != "" && !old.Stopped
 	gainsPin := app.Placement.Pinned && !old.Placement.Pinned
 	abandoned := slices.DeleteFunc(slices.Clone(dataNodes), func(node string) bool {
-		return isTarget(node) || old.Name != "" && !old.Stopped && !gainsPin && !p.hasRunOn(old, node) // already ran without these files
+		ranWithout := wasRunning && !gainsPin && !p.hasRunOn(old, node)
+		return isTarget(node) || ranWithout
 	})
-	paths, to := spec.DescribePaths(app.Bundle.SharedPaths), strings.Join(slices.Sorted(maps.Keys(targets)), ", ")
+	paths := spec.DescribePaths(app.Bundle.SharedPaths)
+	to := strings.Join(slices.Sorted(maps.Keys(targets)), ", ")
 	keepsSome := slices.ContainsFunc(dataNodes, isTarget)
 	// Only warn if the operator has chosen among the servers with files, named a run-once step's server, or allowed the app to move.
-	isChosen := keepsSome && (!app.Placement.Pinned || old.Stopped || !old.Placement.Pinned && len(app.Placement.Nodes) > 0) ||
-		app.LooksLikeStep() && len(app.Placement.Nodes) > 0 ||
-		app.Placement.IsMovableSingle() && slices.ContainsFunc(dataNodes, func(node string) bool { return p.mayRunOn(app, node) })
+	namesServers := len(app.Placement.Nodes) > 0
+	pinsToNamed := !old.Placement.Pinned && namesServers
+	mayChoose := !app.Placement.Pinned || old.Stopped || pinsToNamed
+	choosesAmong := keepsSome && mayChoose
+	placesStep := app.LooksLikeStep() && namesServers
+	mayReturn := app.Placement.IsMovableSingle() && slices.ContainsFunc(dataNodes, func(node string) bool { return p.mayRunOn(app, node) })
+	isChosen := choosesAmong || placesStep || mayReturn
+	leavesLostServers := p.NamesServer && !slices.ContainsFunc(abandoned, p.isUp)
 	switch {
 	case len(abandoned) == 0:
 		return "", nil
 	case len(targets) == 0:
 		return "", api.Errorf(api.CodeConflict, "bring that server back; to go on without the files, name another one and add -leave-files",
 			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(abandoned, ", "))
-	case p.LeaveFiles || isChosen || p.NamesServer && !slices.ContainsFunc(abandoned, p.isUp):
+	case p.LeaveFiles || isChosen || leavesLostServers:
 		return "warning: " + app.DescribeLeftFiles(abandoned) + "; to fetch them: meshnode data move " + api.ShellQuote(app.Name) +
 			" -to " + api.ShellQuote(slices.Sorted(maps.Keys(targets))[0]), nil
 	}
@@ -149,7 +164,11 @@ func (p Plan) hasRunOn(old spec.App, node string) bool {
 // mayRunOn reports whether a server may run an app once it is up and not drained.
 func (p Plan) mayRunOn(app spec.App, node string) bool {
 	return slices.ContainsFunc(p.current.Servers, func(m api.MemberStatus) bool {
-		return m.Node == node && m.Status != "left" && (!m.NoWorkers || m.Drained) && m.MayRun(app)
+		if m.Node != node || m.Status == "left" {
+			return false
+		}
+		takesWorkers := !m.NoWorkers || m.Drained
+		return takesWorkers && m.MayRun(app)
 	})
 }
 

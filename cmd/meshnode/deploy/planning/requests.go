@@ -88,8 +88,10 @@ func rebaseApps(ctx context.Context, client *api.Client, apps []spec.App, before
 	current, err := client.Apps(ctx, spec.NamesOf(apps))
 	for i, app := range apps {
 		old, latest := before[app.Name], current[app.Name]
-		if old.FollowsData() && latest.FollowsData() && latest.Placement.Pinned && app.FollowsData() { // it has just written its first data
-			old.Placement.Pinned, apps[i].Placement.Pinned = true, true
+		followsData := old.FollowsData() && latest.FollowsData() && app.FollowsData()
+		if followsData && latest.Placement.Pinned { // it has just written its first data
+			old.Placement.Pinned = true
+			apps[i].Placement.Pinned = true
 		}
 		if err != nil || latest.Release != old.Release || latest.Stopped != old.Stopped || len(Diff(old.Masked(), latest)) > 0 {
 			return false

@@ -15,7 +15,8 @@ import (
 func FindHosts(servers []api.MemberStatus, app spec.App) []reconcile.Host {
 	var out []reconcile.Host
 	for _, m := range servers {
-		if (m.Status == "alive" || m.Status == "suspect") && !m.NoWorkers && m.MayRun(app) {
+		isUp := m.Status == "alive" || m.Status == "suspect"
+		if isUp && !m.NoWorkers && m.MayRun(app) {
 			out = append(out, reconcile.Host{Name: m.Node})
 		}
 	}

@@ -13,7 +13,8 @@ import (
 
 // checkSplit refuses to give an app's data to workers that cannot share it. An app that has run that way before may go on.
 func (p Plan) checkSplit(old, app spec.App) error {
-	if p.SplitData || p.LeaveFiles || !evidence.Applies(app) || app.Placement.IsSingle() {
+	isAllowed := p.SplitData || p.LeaveFiles
+	if isAllowed || !evidence.Applies(app) || app.Placement.IsSingle() {
 		return nil
 	}
 	servers := slices.Sorted(maps.Keys(p.predictServers(app)))
@@ -38,14 +39,17 @@ func (p Plan) checkSplit(old, app spec.App) error {
 // findDataAtStake names the data of an app that has had one server, and the servers that hold it. Declared paths count only with a further
 // sign, because apps also keep logs and caches there.
 func (p Plan) findDataAtStake(old, app spec.App) (data string, holders []string) {
-	isOnlyApp, hadOneServer := p.isOnlyApp(app), old.Placement.IsSingle() || len(old.Placement.Nodes) == 1
+	isOnlyApp := p.isOnlyApp(app)
+	hadOneServer := old.Placement.IsSingle() || len(old.Placement.Nodes) == 1
+	leaderDecides := app.StartsAlone() && app.Scaling().Chosen != "" // it will look at the data
+	isPinnedWriter := old.Placement.Pinned && evidence.MayWriteFiles(old)
 	var paths []string
 	switch {
-	case old.Name == "" && (!isOnlyApp || app.StartsAlone() && app.Scaling().Chosen != ""): // the leader will look at its data
+	case old.Name == "" && (!isOnlyApp || leaderDecides):
 		return "", nil
 	case old.Name != "" && !hadOneServer:
 		return "", nil
-	case isOnlyApp || app.Web.IsSite() || old.Placement.Pinned && evidence.MayWriteFiles(old):
+	case isOnlyApp || app.Web.IsSite() || isPinnedWriter:
 		paths = p.current.Data.ListFound(app.Bundle.Project)
 	}
 	if old.Placement.Pinned || evidence.MayWriteFiles(old) {
@@ -60,7 +64,8 @@ func (p Plan) findDataAtStake(old, app spec.App) (data string, holders []string)
 		return spec.DescribePaths(paths), holders
 	}
 	open := evidence.FindSeenDatabase(old) // it may lie outside the folders that servers scan
-	if open == "" || old.Placement.IsSingle() && !old.Placement.Pinned {
+	wasFreeToMove := old.Placement.IsSingle() && !old.Placement.Pinned
+	if open == "" || wasFreeToMove {
 		return "", nil
 	}
 	return open, slices.Compact(slices.Concat(slices.Sorted(maps.Keys(old.Placed)), old.Placement.Nodes))

@@ -53,7 +53,10 @@ func HasData(dir, name string, isSeeded SeededFunc) bool {
 
 func folderHasData(dir *rights.Folder, rel string, isSeeded SeededFunc) bool {
 	for name, err := range dir.Entries() {
-		if err != nil || !isSystemEntry(name) && entryHasData(dir, name, path.Join(rel, name), isSeeded) {
+		if err != nil {
+			return true // what cannot be read may be data
+		}
+		if !isSystemEntry(name) && entryHasData(dir, name, path.Join(rel, name), isSeeded) {
 			return true
 		}
 	}

@@ -59,7 +59,8 @@ type extractor struct {
 
 func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	_, project, rel, ok := SplitShared(h.Name)
-	if !ok || rel == "" && h.Typeflag != tar.TypeDir {
+	isProjectAsFile := rel == "" && h.Typeflag != tar.TypeDir
+	if !ok || isProjectAsFile {
 		return fmt.Errorf("%s is not a shared file", h.Name)
 	}
 	if e.summary.Paths != nil {
@@ -70,12 +71,15 @@ func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	}
 	isParent := func(p Path) bool { return p.Project == project && strings.HasPrefix(p.Name, rel+"/") }
 	isInside := func(p Path) bool { return p.Project == project && p.Contains(rel) }
-	if h.Typeflag == tar.TypeDir && (rel == "" || slices.ContainsFunc(e.declared, isParent) && !slices.ContainsFunc(e.declared, isInside)) {
+	isAboveDeclared := slices.ContainsFunc(e.declared, isParent) && !slices.ContainsFunc(e.declared, isInside)
+	if h.Typeflag == tar.TypeDir && (rel == "" || isAboveDeclared) {
 		e.createParentDir(path.Join(project, rel), h)
 		return nil
 	}
 	t := e.findTarget(project, rel, h)
-	t.IsFound = t.IsFound || rel == t.Name && BeginsFoundData(h)
+	if rel == t.Name && BeginsFoundData(h) {
+		t.IsFound = true
+	}
 	t.addEntry(rel, h, body)
 	return nil
 }
@@ -102,8 +106,13 @@ func (e *extractor) findTarget(project, rel string, h *tar.Header) *target {
 	}
 	t := &target{Path: Path{Project: project, Name: rel}, isSeeded: e.SeededFor(project)}
 	for _, p := range e.declared {
-		if p.Project == project && p.Contains(rel) && (!t.declared || spec.Within(t.Name, p.Name)) {
-			t.Name, t.MayAdd, t.declared = p.Name, p.MayAdd, true
+		if p.Project != project || !p.Contains(rel) {
+			continue
+		}
+		if !t.declared || spec.Within(t.Name, p.Name) { // the outermost path wins
+			t.Name = p.Name
+			t.MayAdd = p.MayAdd
+			t.declared = true
 		}
 	}
 	t.projectDir, t.localName = filepath.Join(e.Dir, project), t.Name

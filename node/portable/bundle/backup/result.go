@@ -40,7 +40,8 @@ func MarkFoundData(h *tar.Header) { h.PAXRecords = map[string]string{"comment": 
 // Contains reports whether the project file rel belongs to the path. A SQLite database's path includes its journal files.
 func (p Path) Contains(rel string) bool {
 	suffix, hasPrefix := strings.CutPrefix(rel, p.Name)
-	return spec.Within(rel, p.Name) || hasPrefix && slices.Contains([]string{"-wal", "-shm", "-journal"}, suffix)
+	isJournal := hasPrefix && slices.Contains([]string{"-wal", "-shm", "-journal"}, suffix)
+	return spec.Within(rel, p.Name) || isJournal
 }
 
 // Result is the outcome of restoring a snapshot's shared folders on one server.

@@ -84,9 +84,11 @@ func (t *target) openStaging() error {
 // addEntry handles one archive entry. After an error the rest of this target is skipped; other targets are unaffected.
 func (t *target) addEntry(rel string, h *tar.Header, body io.Reader) {
 	name := path.Clean(t.base + strings.TrimPrefix(rel, t.Name))
+	isBeside := !strings.HasPrefix(rel+"/", t.Name+"/") // as the journal of a database
+	isTargetAsFile := rel == t.Name && h.Typeflag != tar.TypeDir
 	switch {
 	case t.err != nil:
-	case t.base == "." && (!strings.HasPrefix(rel+"/", t.Name+"/") || rel == t.Name && h.Typeflag != tar.TypeDir):
+	case t.base == "." && (isBeside || isTargetAsFile):
 		t.differs = true // the server has a folder where the snapshot has a file
 		if t.stagingRoot != nil {
 			t.err = errors.New("it is a folder on this server, and a file in the snapshot; remove the folder")
@@ -109,7 +111,13 @@ func (t *target) hasMatchingEntry(name string, h *tar.Header) bool {
 	}
 	defer dir.Close()
 	st, err := dir.Stat(path.Base(name))
-	return err == nil && (h.Typeflag == tar.TypeSymlink || st.Size == h.Size && (h.Size == 0 || st.Mtim.Sec == h.ModTime.Unix()))
+	if err != nil {
+		return false
+	}
+	if h.Typeflag == tar.TypeSymlink {
+		return true
+	}
+	return st.Size == h.Size && (h.Size == 0 || st.Mtim.Sec == h.ModTime.Unix())
 }
 
 func (t *target) stageEntry(name string, h *tar.Header, body io.Reader) (err error) {
@@ -137,7 +145,7 @@ func (t *target) commitStaged() {
 	case t.err != nil:
 	case t.stagingRoot == nil && !t.differs:
 		t.State = Present
-	case t.stagingRoot == nil || t.hasData() && (!t.canAdd() || t.hasTakenName()): // an app may have written meanwhile
+	case t.stagingRoot == nil || t.wouldReplaceData(): // an app may have written meanwhile
 		t.State = Kept
 	default:
 		if t.err = t.destDir.Sync(); t.err == nil {
@@ -150,6 +158,13 @@ func (t *target) commitStaged() {
 	}
 }
 
+func (t *target) wouldReplaceData() bool {
+	if !t.hasData() {
+		return false
+	}
+	return !t.canAdd() || t.hasTakenName()
+}
+
 // hasTakenName reports whether a staged entry would replace one in the destination.
 func (t *target) hasTakenName() bool {
 	dest, err := t.destDir.Root()
@@ -158,9 +173,15 @@ func (t *target) hasTakenName() bool {
 	}
 	defer dest.Close()
 	err = fs.WalkDir(t.stagingRoot.FS(), ".", func(name string, staged fs.DirEntry, err error) error {
-		present, statErr := dest.Lstat(name)
-		if err != nil || errors.Is(statErr, fs.ErrNotExist) || statErr == nil && present.IsDir() && staged.IsDir() {
+		if err != nil {
 			return err
+		}
+		present, err := dest.Lstat(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err == nil && present.IsDir() && staged.IsDir() {
+			return nil
 		}
 		return fs.ErrExist
 	})

@@ -98,7 +98,8 @@ func (t treeWriter) addFolder(dir *rights.Folder, name string) error {
 	for _, entry := range names {
 		rel := strings.TrimPrefix(name+"/"+entry, t.rootName+"/")
 		onlySeeded := t.IsSeeded != nil && slices.Contains(t.Paths, rel) && !HasData(t.Dir, rel, t.IsSeeded)
-		if added[entry] || isSystemEntry(entry) || onlySeeded || !t.includes(rel) {
+		isNoData := isSystemEntry(entry) || onlySeeded
+		if added[entry] || isNoData || !t.includes(rel) {
 			continue
 		}
 		var addErr error
