@@ -2,8 +2,8 @@ package mesh
 
 import "time"
 
-// The mesh is idle while this node has no connections to balance, no peer wants all its load records, and its load streams are alive. No
-// traffic then needs fast failure detection. A small cluster relies on its streams, a large one on memberlist's constant-cost probes.
+// The mesh is idle while this node has no connections to balance, no peer wants all its load records, and its load streams are alive. It
+// then gossips its load rarely. In a large cluster its streams slow down too, and memberlist's probes detect failures.
 const (
 	maxSmallCluster  = 5               // nodes
 	idleLoadInterval = 2 * time.Minute // between gossiped records that differ only in load figures

@@ -47,7 +47,7 @@ func (w *world) idleCluster(n int, change ...func(*mesh.Options)) ([]*peer, *ato
 	return peers, sent
 }
 
-func TestIdleMeshSendsFewPackets(t *testing.T) {
+func TestIdleMeshSendsOnlyProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers, sent := newWorld(t, meshtest.Options{Delay: time.Millisecond}).idleCluster(3)
 		rate := func() float64 {
@@ -55,7 +55,7 @@ func TestIdleMeshSendsFewPackets(t *testing.T) {
 			time.Sleep(time.Minute)
 			return float64(sent.Load()-before) / 60 / 3
 		}
-		if got := rate(); got == 0 || got > 1 {
+		if got := rate(); got == 0 || got > 6 { // three probes and three answers
 			t.Errorf("an idle node sends %.1f packets a second", got)
 		}
 		peers[0].SetResting(false)
@@ -88,38 +88,6 @@ func TestFailureInAnIdleMesh(t *testing.T) {
 					return !slices.ContainsFunc(peers[:last], func(p *peer) bool { return p.count(mesh.Failed) != 1 })
 				})
 				t.Logf("after %s", took)
-			})
-		})
-	}
-}
-
-// The pauses depend on how memberlist calls its delegates, with and without encryption.
-func TestLoopsOfAnIdleMeshWait(t *testing.T) {
-	for name, key := range map[string][]byte{"encrypted": make([]byte, 32), "plain": nil} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var mu sync.Mutex
-				paused := make(map[string]time.Duration)
-				peers, _ := newWorld(t, meshtest.Options{Delay: time.Millisecond}).idleCluster(3, func(o *mesh.Options) {
-					o.Key, o.OnPause = key, func(task string, d time.Duration) {
-						mu.Lock()
-						defer mu.Unlock()
-						paused[task] += d
-					}
-				})
-				time.Sleep(10 * time.Minute)
-				mu.Lock()
-				for _, task := range []string{"probeNode", "gossip", "pushPullNode"} {
-					if share := paused[task].Minutes() / 10 / 3; share < 0.7 {
-						t.Errorf("%s waits for %.0f %% of the time", task, 100*share)
-					}
-				}
-				mu.Unlock()
-				time.Sleep(10 * time.Millisecond) // the gossip loop has just begun to wait
-				begun := time.Now()
-				if err := peers[0].Leave(t.Context()); err != nil || time.Since(begun) > 450*time.Millisecond {
-					t.Errorf("leaving took %s: %v", time.Since(begun), err)
-				}
 			})
 		})
 	}

@@ -136,7 +136,6 @@ func (m *Mesh) Leave(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, leaveLimit)
 		defer cancel()
 	}
-	m.endPauses()
 	self := originOf(m.facts.self)
 	sent := make(chan struct{})
 	m.queue.QueueBroadcast(&broadcast{name: "leave/" + self.name, message: appendMessage(nil, kindLeave, self), sent: sent})

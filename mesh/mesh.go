@@ -51,21 +51,14 @@ type Options struct {
 	OnUnfollow func(peer string)
 	// SampleSize is how many peers of each group this node follows; 0 means DefaultSampleSize.
 	SampleSize int
-	RestHooks
+	// OnFollowed is told when a peer begins to follow each record of this node, which is to make one now. It must not block; it may be nil.
+	OnFollowed func()
 	// OnConflict is told that other claims the name of existing, one of which may be this node. It must not block; it may be nil.
 	OnConflict func(existing, other Member)
 	// Logger may be nil.
 	Logger hclog.Logger
 	// Metrics may be nil.
 	Metrics *metrics.Metrics
-}
-
-// RestHooks are told about the rest of this node and its peers.
-type RestHooks struct {
-	// OnFollowed is told when a peer begins to follow each record of this node, which is to make one now. It must not block; it may be nil.
-	OnFollowed func()
-	// OnPause is told how long a task of memberlist was made to wait, before memberlist measures it under that name. It may be nil.
-	OnPause func(task string, d time.Duration)
 }
 
 // Mesh is one node's part in gossip. Make one with Open; it needs Close.
@@ -119,7 +112,6 @@ func Open(o Options) (*Mesh, error) {
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
 		m.keys = config.Keyring
-		installPauser(config, m, o.OnPause)
 		err = m.startGossip(config)
 	}
 	if err != nil {

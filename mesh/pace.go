@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,7 +44,6 @@ type paceState struct {
 	noApps watchable[bool] // see SetHasApps
 
 	alertUntil atomic.Pointer[time.Time] // nil until StayAlert is called
-	endPauses  context.CancelFunc        // stops throttling gossip permanently, since a leaving node waits for gossip
 }
 
 type watchable[T comparable] struct {

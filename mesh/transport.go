@@ -216,12 +216,6 @@ func (t *transport) watchDial(addr string) (forget func() error) {
 	}
 }
 
-func (t *transport) isJoining(addr string) bool {
-	t.dials.mu.Lock()
-	defer t.dials.mu.Unlock()
-	return t.dials.errs[addr] != nil
-}
-
 func (t *transport) noteDial(addr string, err error) {
 	t.dials.mu.Lock()
 	defer t.dials.mu.Unlock()

@@ -13,8 +13,7 @@ import (
 	"meshnode/node/traffic/visitors"
 )
 
-// openGossip starts membership gossip and load reports. RestHooks fire when a peer subscribes to the reports, and when idle gossip is
-// delayed. AlsoKey is a second key, accepted during a key rotation.
+// openGossip starts membership gossip and load reports. AlsoKey is a second key, accepted during a key rotation.
 func (n *Node) openGossip(ctx context.Context) error {
 	packets, err := net.ListenPacket("udp", n.cluster.Mux.Addr().String())
 	if err != nil {
@@ -34,7 +33,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		},
 		OnLoad: n.onLoad, OnLink: n.onLink, OnReachable: n.onReachable,
 		OnDistance: n.plane.Balancer.SetDistance, OnUnfollow: n.plane.Loads.Unfollow, SampleSize: n.s.SampleSize,
-		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnPause: n.tele.DiscountGossipPause}, OnConflict: n.onConflict}
+		OnFollowed: n.reportSoon, OnConflict: n.onConflict}
 	opts.Key, opts.AlsoKey = n.joiner.Keys.Gossip()
 	m, err := mesh.Open(opts)
 	if err != nil {

@@ -53,7 +53,7 @@ func (n *Node) openStore(context.Context) error {
 		PeerOf: func(c net.Conn) string { peer, _ := peerport.PeerOf(c); return peer.ID }, May: n.isRaftPeerAllowed,
 		AddrOf: n.cluster.MemberAddr, Found: newClusterID, FirstSettings: n.initialSettings(),
 		LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks(), []store.LeaderTask{n.runBackups}),
-		Logger:      n.log, Metrics: n.tele.Metrics, OnHeartbeatPause: n.tele.DiscountHeartbeatPause})
+		Logger:      n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return explainStoreError(n.dir, err)
 	}

@@ -3,14 +3,11 @@ package store
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"meshnode/store/raftlog"
 	"meshnode/store/spec"
-	"meshnode/store/tick"
 )
 
 func TestGoalFollowsTheLeader(t *testing.T) {
@@ -40,15 +37,6 @@ func TestGoalFollowsTheLeader(t *testing.T) {
 	if u.publishOrWithhold(c); u.withheld != c {
 		t.Error("a configuration before the goal was not held back")
 	}
-}
-
-func TestTicksAreAlignedWithTheClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(620 * time.Millisecond)
-		if got, want := tick.Until(idleHeartbeat), 380*time.Millisecond; got != want {
-			t.Errorf("got %v, want %v", got, want)
-		}
-	})
 }
 
 func TestErrorsOfOpenAreToldApart(t *testing.T) {

@@ -48,7 +48,6 @@ func (s *Store) Verify() (uint64, error) {
 	if s.raft.State() != raft.Leader {
 		return 0, s.notLeader()
 	}
-	defer s.stream.pipelines.suspendDelays()()
 	if err := s.raft.VerifyLeader().Error(); err != nil {
 		return 0, fmt.Errorf("verify the leadership: %w", s.translate(err))
 	}

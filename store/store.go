@@ -56,8 +56,6 @@ type Options struct {
 	FirstSettings map[string]string
 	// LeaderTasks run while this server leads.
 	LeaderTasks []LeaderTask
-	// OnHeartbeatPause, which may be nil, is told how long a heartbeat to a follower was made to wait, before Raft measures it.
-	OnHeartbeatPause func(follower string, d time.Duration)
 	// Logger gets what cannot be returned; nil for none.
 	Logger hclog.Logger
 	// Metrics gets what is counted; nil for none.
@@ -110,19 +108,14 @@ func Open(o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	d, followers := newDisk(), &pipelines{onPause: o.OnHeartbeatPause}
+	d := newDisk()
 	log, err := raftlog.Open(raftlog.Options{
-		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Check: readableCommand,
-		Wrote: func(took time.Duration) {
-			d.wrote(took)
-			followers.wakeAll()
-		},
+		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Check: readableCommand, Wrote: d.wrote,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	s := newStore(o, log, d)
-	s.stream.pipelines, followers.lastIndex = followers, log.LastIndex
 	if err := s.start(o); err != nil {
 		return nil, errors.Join(fmt.Errorf("open store: %w", err), s.stream.Close(), log.Close())
 	}
@@ -194,7 +187,8 @@ func (s *Store) raftConfig(logger hclog.Logger) *raft.Config {
 	config.NotifyCh = s.leader.notify
 	config.Logger = logger
 	config.NoLegacyTelemetry = true
-	config.LeaderLeaseTimeout = leaderLease
+	// Twice the default, so that a short stall of a busy server costs no election. Safety does not depend on it: Verify asks a majority.
+	config.LeaderLeaseTimeout = time.Second
 	// A server that was removed goes on listening: it may be added again.
 	config.ShutdownOnRemove = false
 	return config
@@ -238,8 +232,6 @@ func (s *Store) close() error {
 	s.mu.Unlock()
 	s.wg.Wait()
 	down := s.raft.Shutdown()
-	s.stream.pipelines.wakeAll()
-	defer s.stream.pipelines.suspendDelays()()
 	s.log.Abort()
 	s.stream.abort()
 	err := down.Error()

@@ -19,8 +19,6 @@ type stream struct {
 	// closePooled closes the idle streams that Raft keeps to other servers. Raft itself keeps those to a removed one for ever.
 	closePooled func()
 
-	pipelines *pipelines
-
 	listener net.Listener
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
 	peerOf   func(net.Conn) string // nil = nobody knows
@@ -66,7 +64,6 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	if !ok {
 		return nil, net.ErrClosed
 	}
-	s.pipelines.markAllSuspect()
 	return tracked, nil
 }
 
@@ -126,15 +123,6 @@ type streamConn struct {
 	stream   *stream
 	accepted bool
 	peer     string // identity of the server that has opened an accepted one, "" = not known
-}
-
-// Read implements net.Conn. Raft sees that a pipeline has lost a response only once its loop is no longer held.
-func (c *streamConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if err != nil && !c.accepted {
-		c.stream.pipelines.markAllSuspect()
-	}
-	return n, err
 }
 
 // Close implements net.Conn. It may be called more than once.

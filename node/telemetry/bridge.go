@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/armon/go-metrics"
 	successor "github.com/hashicorp/go-metrics"
@@ -14,7 +13,6 @@ import (
 type bridge struct {
 	to         *metrics.Metrics
 	timers     *sync.Map
-	pauses     *sync.Map
 	ignorePeer func(id string) bool
 }
 
@@ -62,13 +60,6 @@ func (b bridge) AddSampleWithLabels(key []string, val float32, labels []metrics.
 	}
 	if slices.Equal(key[1:], []string{"memberlist", "queue", "broadcasts"}) {
 		val = max(0, val-1) // the placeholder of mesh/queue.go is no message
-	}
-	task := pausedTask{name: key[len(key)-1]}
-	if len(labels) > 0 {
-		task.peer = labels[0].Value
-	}
-	if pause, ok := b.pauses.LoadAndDelete(task); ok {
-		val = max(0, val-float32(pause.(time.Duration))/float32(time.Millisecond))
 	}
 	b.to.AddSampleWithLabels(b.sample(key), val, labels)
 }

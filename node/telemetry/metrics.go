@@ -23,23 +23,7 @@ type Metrics struct {
 	IgnorePeer func(id string) bool
 	timers     *sync.Map // names of times that libraries measure, without the prefix; they are in milliseconds
 
-	pauses  sync.Map   // of time.Duration, by pausedTask
 	runtime sync.Mutex // go-metrics does not guard its count of collections
-}
-
-// pausedTask is a timer of memberlist or Raft: the last word of its key, and its label.
-type pausedTask struct{ name, peer string }
-
-// DiscountGossipPause takes a pause off the next duration that memberlist reports for a task.
-func (m *Metrics) DiscountGossipPause(task string, d time.Duration) {
-	m.pauses.Store(pausedTask{name: task}, d)
-}
-
-// DiscountHeartbeatPause takes a pause off the next duration that Raft reports for a heartbeat to a peer.
-func (m *Metrics) DiscountHeartbeatPause(peer string, d time.Duration) {
-	if !m.IgnorePeer(peer) {
-		m.pauses.Store(pausedTask{"heartbeat", peer}, d)
-	}
 }
 
 // NewMetrics returns an instance whose names begin with "meshnode", kept in a registry of its own.
@@ -96,7 +80,7 @@ var bridgeOnce sync.Once
 func BridgeLibraries(m *Metrics) error {
 	var err error
 	bridgeOnce.Do(func() {
-		sink := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
+		sink := bridge{m.Metrics, m.timers, m.IgnorePeer}
 		// No host name and no runtime metrics, or they would come twice. The bridge takes the type prefix off.
 		_, forRaft := metrics.NewGlobal(
 			&metrics.Config{EnableTypePrefix: true, FilterDefault: true, TimerGranularity: time.Millisecond}, sink)

@@ -192,28 +192,6 @@ func TestRuntimeIsReadAtEachScrape(t *testing.T) {
 	}
 }
 
-func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
-	m := newMetrics(t)
-	b := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
-	m.DiscountGossipPause("probeNode", 4*time.Second)
-	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 4002, nil)
-	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 3, nil)
-	if got := find(t, m, "meshnode_memberlist_probe_node_seconds"); got.sum != 0.005 || got.samples != 2 {
-		t.Errorf("%+v", got)
-	}
-}
-
-func TestHeartbeatPauseIsNoPartOfTheHeartbeat(t *testing.T) {
-	m := newMetrics(t)
-	b := bridge{m.Metrics, m.timers, &m.pauses, m.IgnorePeer}
-	m.DiscountHeartbeatPause("s3", time.Second)
-	m.DiscountHeartbeatPause("s2", 400*time.Millisecond)
-	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []metrics.Label{{Name: "peer_id", Value: "s2"}})
-	if got := find(t, m, "meshnode_raft_replication_heartbeat_seconds"); got.sum != 0.002 {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestCollect(t *testing.T) {
 	m := newMetrics(t)
 	n := 1.0
