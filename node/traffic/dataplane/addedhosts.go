@@ -50,7 +50,7 @@ func (h *httpProxy) awaitsCertificateIfAdded(app spec.App, listed func(host stri
 	return func(host string) bool {
 		c := h.cluster.State()
 		if _, isAdded := c.AddedHosts[host]; isAdded {
-			return isManual || h.opts.TLS.CanCertify(c, host)
+			return isManual || h.tls.CanCertify(c, host)
 		}
 		return listed != nil && listed(host)
 	}

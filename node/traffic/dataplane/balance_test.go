@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/balancer"
 	"meshnode/balancer/tcp"
 	"meshnode/node/cluster"
@@ -54,10 +56,10 @@ func TestLimitsOf(t *testing.T) {
 	app := spec.App{Process: spec.Process{SendProxy: spec.SendProxyV2}}
 	app.Clients = spec.Clients{Connections: 9, PerClient: 2, ProxyProtocol: []string{":80", spec.AllAddresses},
 		TrustedProxies: []string{"10.0.0.0/8"}}
-	check(t, "gate", base{}.appGate(app), tcp.Gate{Connections: 9, PerClient: 2, Named: true,
+	check(t, "gate", appGate(app, hclog.NewNullLogger()), tcp.Gate{Connections: 9, PerClient: 2, Named: true,
 		Proxied: map[string]bool{"null:80:4": true, tcp.AllListeners: true},
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
-	plain := base{}.appGate(spec.App{})
+	plain := appGate(spec.App{}, hclog.NewNullLogger())
 	check(t, "headers by default", plain.Named || plain.Proxied != nil, false)
 	for text, want := range map[string]tcp.HeaderVersion{"": 0, spec.SendProxyV1: 1, spec.SendProxyV2: 2} {
 		check(t, "header of "+text, ProxyHeaderVersion(spec.Process{SendProxy: text}), want)
@@ -81,12 +83,12 @@ func TestSharedGate(t *testing.T) {
 		"one trusts everyone": {app(hosts, all), app(paths, all, "11.0.0.0/8"), tcp.Gate{Proxied: proxied}},
 	} {
 		c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"a": tc.a, "b": tc.b})}
-		check(t, name, base{}.sharedGate(c), tc.want)
+		check(t, name, sharedGate(c), tc.want)
 	}
 }
 
 func TestDecisionIsExplained(t *testing.T) {
-	p, s := &Plane{base: base{cluster: &cluster.View{Node: "h1"}}}, time.Second
+	p, s := &Plane{cluster: &cluster.View{Node: "h1"}}, time.Second
 	d := balancer.Decision{At: time.Unix(9, 0), Client: netip.MustParseAddr("192.0.2.1"), Policy: "p", Why: balancer.WhyCheaperThere,
 		Target: balancer.Target{Kind: balancer.KindPeer, ID: "h2"}, Median: s, Hop: 2 * s, Margin: 3 * s, ZoneMargin: 4 * s,
 		Waiting: 5, Peers: 6,

@@ -56,7 +56,7 @@ func (p *Plane) syncDatagrams(app spec.App, addrs []string) {
 			continue
 		}
 		if q.Address == "" {
-			q.Address = p.opts.Settings.AppBind
+			q.Address = p.appBind
 		}
 		if err := p.routes.serveDatagrams(listenKey{app.Name, q.Key}, q, shared); err != nil {
 			p.log.Debug("client address cannot be opened", "app", app.Name, "addr", addr, "err", err)
@@ -199,8 +199,8 @@ func (p *Plane) datagramListeners() []api.Listener {
 	return out
 }
 
-func (b base) floatingIPs() (all []netip.Addr) {
-	for _, a := range b.cluster.State().FloatingAddresses() {
+func (p *Plane) floatingIPs() (all []netip.Addr) {
+	for _, a := range p.cluster.State().FloatingAddresses() {
 		all = append(all, a.IP)
 	}
 	return all

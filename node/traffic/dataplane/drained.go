@@ -86,7 +86,7 @@ type workerClients struct {
 
 func (c workerClients) ask(kind orderKind) []reply {
 	o := order{Kind: kind, App: c.worker.App, Worker: c.worker.ID}
-	return append(carried.Ask[reply](c.routes.opts.Folder, o), c.routes.plane.carryOut(o))
+	return append(carried.Ask[reply](c.routes.folder, o), c.routes.carryOut(o))
 }
 
 // ListOpen takes for a connection whatever no process knows as a request or stream. The picker also counts what an adopted worker has had.
@@ -101,7 +101,7 @@ func (c workerClients) ListOpen() (open drain.Open) {
 		requests += reply.Requests
 	}
 	open.Connections = max(r.Balancer.Picker(w.App).Open(w.ID)-open.Streams-requests, 0)
-	isUnheard := len(replies) == 1 && carried.IsMarked(r.opts.Folder, w.ID)
+	isUnheard := len(replies) == 1 && carried.IsMarked(r.folder, w.ID)
 	if isSharing || isUnheard {
 		open.Connections = max(open.Connections, 1)
 	}
@@ -109,7 +109,7 @@ func (c workerClients) ListOpen() (open drain.Open) {
 }
 
 func (c workerClients) EndStreams(start, deadline time.Time) {
-	c.routes.plane.tell(order{Kind: endStreams, App: c.worker.App, Worker: c.worker.ID, Start: start, Deadline: deadline})
+	c.routes.tell(order{Kind: endStreams, App: c.worker.App, Worker: c.worker.ID, Start: start, Deadline: deadline})
 }
 
 func (c workerClients) Cut() (failed int) {
@@ -127,7 +127,7 @@ func (c workerClients) Drained(ctx context.Context) error {
 	for {
 		changed := p.Changed()
 		// Sharing is asked first: the report that ends it tells of the last connections too, of which Open knows from then on.
-		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.IsMarked(r.opts.Folder, w.ID) {
+		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.IsMarked(r.folder, w.ID) {
 			return nil
 		}
 		select {

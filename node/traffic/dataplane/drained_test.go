@@ -24,8 +24,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 	if _, err := srv.Listeners.Listen("app", "key", "tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	r := newRoutes(base{Balancer: b, Proxy: srv, opts: Options{Folder: t.TempDir()}, pages: newPageStores(new(purges.Ledger))},
-		nil, forgetful{})
+	r := newRoutes(&Plane{Balancer: b, Proxy: srv}, Options{Folder: t.TempDir()}, newPageStores(new(purges.Ledger)), forgetful{})
 	w := supervisor.Worker{ID: "w", App: "app"}
 	b.Picker("app").SetWorkers([]balancer.Worker{{ID: "w"}})
 	for round := range 2000 {

@@ -19,7 +19,7 @@ func (r *routes) listenEphemeral(q nodeipc.Query) nodeipc.Reply {
 	}
 	host := q.Address
 	if host == "" {
-		host = r.opts.Settings.AppBind
+		host = r.appBind
 	}
 	network := "tcp"
 	if q.IPv6Only {

@@ -12,7 +12,7 @@ import (
 )
 
 // closeFormerIdle follows a change of which the previous processes know nothing.
-func (p *Plane) closeFormerIdle() { carried.Tell(p.opts.Folder, order{Kind: closeIdle}) }
+func (p *Plane) closeFormerIdle() { carried.Tell(p.folder, order{Kind: closeIdle}) }
 
 // Marks are the workers that a successor may not take for drained.
 type Marks struct {
@@ -23,13 +23,13 @@ type Marks struct {
 
 // Mark marks the workers that connections cross this process to. It is called before the successor looks.
 func (p *Plane) Mark() *Marks {
-	orders, err := carried.Listen(p.opts.Folder)
+	orders, err := carried.Listen(p.folder)
 	if err != nil {
 		p.log.Warn("connections that cross the former binary may outlast their worker or server", "err", err)
 	}
 	m := &Marks{plane: p, files: make(map[string]*os.File), orders: orders}
 	for _, id := range p.Balancer.Held() {
-		f, err := carried.Lock(p.opts.Folder, id)
+		f, err := carried.Lock(p.folder, id)
 		if err != nil {
 			p.log.Warn("a worker may end before the connections that cross the former binary", "worker", id, "err", err)
 			continue

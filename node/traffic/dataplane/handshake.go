@@ -132,7 +132,7 @@ func (h *httpProxy) handshakeAndServe(ctx context.Context, accepted tcp.HTTPClie
 	if h.handshakes.unclassified.Add(-1); passed || err != nil {
 		return passed
 	}
-	c, err := h.opts.TLS.Handshake(ctx, raw.(*net.TCPConn))
+	c, err := h.tls.Handshake(ctx, raw.(*net.TCPConn))
 	if err != nil {
 		h.log.Debug("a client's TLS handshake failed", "addr", client, "err", err)
 		raw.Close()
@@ -196,7 +196,7 @@ func (h *httpProxy) peekServerName(ctx context.Context, raw *net.TCPConn) (host 
 			return false
 		}
 		if err == nil && n > 0 {
-			host, done = h.opts.TLS.ServerName(hello[:n])
+			host, done = h.tls.ServerName(hello[:n])
 		}
 		return done || err != nil || n == 0 || n == len(hello)
 	})
@@ -205,7 +205,7 @@ func (h *httpProxy) peekServerName(ctx context.Context, raw *net.TCPConn) (host 
 
 // httpsPort returns the port on which host is served over TLS, or 0 if there is none yet.
 func (h *httpProxy) httpsPort(host string) int {
-	if _, passthrough := h.findPassthroughApp(host); !passthrough && !h.opts.TLS.HasCertificate(host) {
+	if _, passthrough := h.findPassthroughApp(host); !passthrough && !h.tls.HasCertificate(host) {
 		return 0
 	}
 	n, _ := strconv.Atoi(h.cluster.State().Setting(spec.SettingHTTPSPort)) // already validated

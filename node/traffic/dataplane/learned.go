@@ -6,6 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/armon/go-metrics"
+	"github.com/hashicorp/go-hclog"
+
+	"meshnode/node/cluster"
 	"meshnode/store/fsm"
 )
 
@@ -27,7 +31,10 @@ const minListenTime = 250 * time.Millisecond
 // learner records learned addresses in the cluster configuration, so that every server opens them even without a ready worker. It also
 // removes the addresses that have become unused.
 type learner struct {
-	base
+	cluster            *cluster.View
+	log                hclog.Logger
+	metrics            *metrics.Metrics
+	isListenerUnused   func(ctx context.Context, app, key string) bool
 	queue              chan addrChange
 	hasListeningWorker func(listenKey) bool
 
@@ -35,8 +42,9 @@ type learner struct {
 	pending map[string]int // number of addresses not yet recorded, by app
 }
 
-func newLearner(b base) *learner {
-	return &learner{base: b, queue: make(chan addrChange, learnQueueSize), pending: make(map[string]int)}
+func newLearner(opts Options) *learner {
+	return &learner{cluster: opts.Cluster, log: opts.Logger, metrics: opts.Metrics, isListenerUnused: opts.IsListenerUnused,
+		queue: make(chan addrChange, learnQueueSize), pending: make(map[string]int)}
 }
 
 func (l *learner) learnAddr(app, addr, key string) {
@@ -56,7 +64,7 @@ func (l *learner) enqueueChange(change addrChange) {
 	case l.queue <- change:
 	default:
 		l.addPending(change, -1)
-		l.opts.Metrics.IncrCounter(metricLearnedDropped, 1)
+		l.metrics.IncrCounter(metricLearnedDropped, 1)
 	}
 }
 
@@ -122,7 +130,7 @@ func (l *learner) recordAddr(ctx context.Context, change addrChange) {
 
 func (l *learner) removeAddr(ctx context.Context, change addrChange) {
 	key, _, _, ok := parseListenAddr(change.addr)
-	if !ok || !l.opts.IsListenerUnused(ctx, change.app, key) {
+	if !ok || !l.isListenerUnused(ctx, change.app, key) {
 		return
 	}
 	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: change.app, Gone: []string{change.addr}}}); err != nil &&

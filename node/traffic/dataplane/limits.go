@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/balancer/tcp"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
@@ -12,17 +14,17 @@ import (
 // ensureGate installs an app's gate (connection limits and PROXY protocol rules) before a worker can open the first listener.
 func (r *routes) ensureGate(name string) {
 	if app, ok := r.cluster.State().Apps.Lookup(name); ok {
-		r.Proxy.InitGate(name, r.appGate(app))
+		r.Proxy.InitGate(name, appGate(app, r.log))
 	}
 }
 
 // appGate returns the gate of an app's own ports. Named passes each connection's local address on, for the worker's PROXY header.
-func (b base) appGate(app spec.App) tcp.Gate {
+func appGate(app spec.App, log hclog.Logger) tcp.Gate {
 	c := app.Clients
 	g := tcp.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: ProxyHeaderVersion(app.Process) != 0}
 	nets, err := c.Networks()
 	if err != nil { // already validated
-		b.log.Warn("no proxy is trusted", "app", app.Name, "err", err)
+		log.Warn("no proxy is trusted", "app", app.Name, "err", err)
 		nets = []netip.Prefix{{}} // the zero prefix matches no address
 	}
 	g.Trusted = nets
@@ -41,7 +43,7 @@ func (b base) appGate(app spec.App) tcp.Gate {
 
 // sharedGate returns the gate of the ports that all sites share. A PROXY protocol header arrives before the host is known, so a proxy
 // trusted by one site must send it for all sites. Direct lets clients outside the trusted networks connect without the header.
-func (b base) sharedGate(c *spec.Cluster) tcp.Gate {
+func sharedGate(c *spec.Cluster) tcp.Gate {
 	var g tcp.Gate
 	trustAll := false
 	for _, app := range c.Apps.All() {

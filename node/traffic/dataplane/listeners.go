@@ -123,7 +123,7 @@ func (r *routes) gatherPorts(c *spec.Cluster, only int) map[int]*portState {
 		l.isBorrowed = listed[k].isBorrowed
 		r.updateDemand(l)
 		if ports[l.port] == nil {
-			ports[l.port] = &portState{config: c, port: l.port, bind: r.opts.Settings.AppBind, now: time.Now(),
+			ports[l.port] = &portState{config: c, port: l.port, bind: r.appBind, now: time.Now(),
 				sitesHave: sitePorts[l.port]}
 		}
 		ports[l.port].listeners = append(ports[l.port].listeners, *l)
@@ -182,7 +182,7 @@ func (r *routes) openSocket(d decision) error {
 		return nil
 	}
 	r.ensureGate(d.app)
-	network, addr := "tcp", net.JoinHostPort(d.findBindHost(r.opts.Settings.AppBind), strconv.Itoa(d.port))
+	network, addr := "tcp", net.JoinHostPort(d.findBindHost(r.appBind), strconv.Itoa(d.port))
 	if d.ipv6Only {
 		network = "tcp6"
 	}

@@ -109,7 +109,7 @@ func testVacantAddressIsGivenBack(t *testing.T, p *testPlane) {
 	gone := <-p.learner.queue
 	check(t, "address to forget", gone, addrChange{app: "web", addr: addr, remove: true})
 	for vacant, want := range []int{1, 0} {
-		p.learner.opts.IsListenerUnused = func(context.Context, string, string) bool { return vacant == 1 }
+		p.learner.isListenerUnused = func(context.Context, string, string) bool { return vacant == 1 }
 		p.learner.removeAddr(t.Context(), gone)
 		check(t, "learned addresses", len(p.cluster.State().Apps.Get("web").Learned), want)
 	}
@@ -224,9 +224,9 @@ func testLocationsShareANewRateLimit(t *testing.T, p *testPlane) {
 func testProgramKeepsItsOwnAddress(t *testing.T, p *testPlane) {
 	app := spec.App{Name: "db", Care: spec.Care{Service: spec.Service{Connect: "127.0.0.1:5432"}}}
 	for addr, want := range map[string]bool{"127.0.0.1:5432": true, "127.0.0.1:5433": false} {
-		check(t, addr, p.isHeldByProgram(app, addr), want)
+		check(t, addr, p.routes.isHeldByProgram(app, addr), want)
 	}
 	app.Placement.Nodes = []string{"h2"}
-	held := p.isHeldByProgram(app, "127.0.0.1:5432")
+	held := p.routes.isHeldByProgram(app, "127.0.0.1:5432")
 	check(t, "held on a server that may not run it", held, false)
 }

@@ -114,7 +114,7 @@ func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {
 	check(t, "open by the worker's report", p.Balancer.Picker("web").Open(w.ID), 2)
 	p.routes.load(w, nodeipc.Load{})
 	must(t, (workerClients{p.routes, w}).Drained(ended))
-	f, err := carried.Lock(p.opts.Folder, w.ID)
+	f, err := carried.Lock(p.folder, w.ID)
 	must(t, err)
 	marks := p.Mark()
 	marks.files[w.ID] = f

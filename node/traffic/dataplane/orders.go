@@ -46,7 +46,7 @@ type reply struct {
 // tell has all processes carry out an order, and does not wait for them.
 func (p *Plane) tell(o order) {
 	p.carryOut(o)
-	carried.Tell(p.opts.Folder, o)
+	carried.Tell(p.folder, o)
 }
 
 func (p *Plane) carryOut(o order) (r reply) {

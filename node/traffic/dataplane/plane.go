@@ -75,20 +75,11 @@ type Deployed struct {
 	Assets files.Assets
 }
 
-type base struct {
-	Balancer  *balancer.Balancer
-	Proxy     *tcp.Server
-	Datagrams *udp.Server
-	cluster   *cluster.View
-	log       hclog.Logger
-	opts      Options
-	callers   *callerRouter
-	pages     *pageStores
-}
-
 // Plane is a server's data plane: its proxies, its balancer and the workers behind them.
 type Plane struct {
-	base
+	Balancer   *balancer.Balancer
+	Proxy      *tcp.Server
+	Datagrams  *udp.Server
 	Supervisor *supervisor.Supervisor
 	Counters   Counters // requests per app
 	Purges     *purges.Ledger
@@ -100,6 +91,18 @@ type Plane struct {
 	hosts      hostTracker
 	kept       [2]*keptSockets // held by the keeper: [0] proxy listeners, [1] sockets shared by workers
 	inherited  bool            // the previous process left sockets or workers
+
+	cluster   *cluster.View
+	keeper    *keeper.Client
+	primaries *primaries.Board
+	callers   *callerRouter
+	log       hclog.Logger
+	folder    string // the data folder
+	appBind   string
+
+	onReadyChange     func()
+	isServiceInUse    func(ctx context.Context, app string) (isInUse, isSure bool)
+	clusterCookieKeys func() [][]byte
 
 	lastConfig atomic.Pointer[spec.Cluster] // last seen by watchApps; nil forces a full update
 
@@ -125,8 +128,7 @@ func Open(opts Options) (*Plane, error) {
 			return nil, err
 		}
 	}
-	p := &Plane{base: base{cluster: opts.Cluster, log: opts.Logger, opts: opts,
-		callers: &callerRouter{config: opts.Cluster.State, findUser: opts.Deployed.FindUser}}}
+	p := newPlane(opts)
 	p.callers.adoption.Add(1)
 	p.callers.isAdopting.Store(true)
 	defer p.callers.adoption.Done()
@@ -137,18 +139,18 @@ func Open(opts Options) (*Plane, error) {
 		return nil, err
 	}
 	p.Purges = openPurges(opts)
-	p.pages = newPageStores(p.Purges)
+	pages := newPageStores(p.Purges)
 	p.Loads.plane = p
 	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]*pausedPeer),
 		awaited: make(map[string]time.Time)}
 	p.hosts = hostTracker{plane: p, changed: make(chan struct{}, 1)}
 	p.requests = &httpProxy{}
 	p.inherited = len(kept) > 0
-	p.openEngines(kept, relayEngine)
-	p.learner = newLearner(p.base)
-	p.routes = newRoutes(p.base, p.learner, p.kept[1])
-	p.routes.inherited, p.routes.plane = p.kept[0], p
-	p.requests.startEngine(p, relayEngine)
+	p.openEngines(opts.Settings, kept, relayEngine)
+	p.learner = newLearner(opts)
+	p.routes = newRoutes(p, opts, pages, p.kept[1])
+	p.routes.inherited = p.kept[0]
+	p.requests.startEngine(p, opts, pages, relayEngine)
 	p.learner.hasListeningWorker = p.routes.hasListeningWorker
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: opts.Folder, Node: p.cluster.Node, NodeID: p.cluster.ID, Preload: preload,
 		PreloadEnviron: p.Purges.Environ, Keeper: opts.Keeper, Cgroups: true,
@@ -165,10 +167,24 @@ func Open(opts Options) (*Plane, error) {
 	return p, nil
 }
 
+func newPlane(opts Options) *Plane {
+	return &Plane{
+		cluster:           opts.Cluster,
+		keeper:            opts.Keeper,
+		primaries:         opts.Primaries,
+		callers:           &callerRouter{config: opts.Cluster.State, findUser: opts.Deployed.FindUser},
+		log:               opts.Logger,
+		folder:            opts.Folder,
+		appBind:           opts.Settings.AppBind,
+		onReadyChange:     opts.OnReadyChange,
+		isServiceInUse:    opts.IsServiceInUse,
+		clusterCookieKeys: opts.CookieKeys,
+	}
+}
+
 // openEngines creates the balancer and the TCP and UDP proxies. Direct lets workers accept clients themselves, Coming and Runs report a
 // starting and a running worker, and Passed holds the UDP sessions of the previous process.
-func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
-	s := p.opts.Settings
+func (p *Plane) openEngines(s config.Settings, kept []keeper.Kept, relayEngine *relay.Engine) {
 	p.Balancer = balancer.New(p.cluster.Node)
 	p.Balancer.SetNode("", balancer.Node{Zone: s.Zone, Weight: s.Weight})
 	p.Proxy = tcp.New(tcp.Options{Balancer: p.Balancer, DialPeer: p.dialForward,
@@ -180,7 +196,7 @@ func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 		Logger: p.log})
 	p.Datagrams = udp.New(udp.Options{Picker: p.Balancer.Picker, DialPeer: p.dialDatagrams, Keep: p.kept[1], Direct: s.Direct,
 		Logger:   p.log,
-		Floating: p.floatingIPs, Passed: takeSessions(p.opts.Keeper, kept),
+		Floating: p.floatingIPs, Passed: takeSessions(p.keeper, kept),
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
 }
 
@@ -208,11 +224,11 @@ func (p *Plane) watchApps(ctx context.Context) {
 			p.closeFormerIdle()
 		}
 		limits := make(map[string]tcp.Gate, c.Apps.Len()+1)
-		limits[""] = p.sharedGate(c)
+		limits[""] = sharedGate(c)
 		p.Proxy.SetProxies(listProxies(c))
 		for name, app := range c.Apps.All() {
 			p.Balancer.Picker(name).Configure(balanceOf(app, p.cluster.Node))
-			gate := p.appGate(app)
+			gate := appGate(app, p.log)
 			gate.Version = app.Modified
 			limits[name] = gate
 		}

@@ -112,23 +112,25 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 	must(t, os.Mkdir(filepath.Join(folder, "run"), 0o700))
 	meter, err := metrics.New(&metrics.Config{}, &metrics.BlackholeSink{})
 	must(t, err)
-	p := &Plane{requests: &httpProxy{}}
-	tp, engine := &testPlane{Plane: p, t: t}, testRelay(t)
-	p.cluster, p.log, p.callers = view, log, &callerRouter{config: view.State}
-	p.opts = Options{Folder: folder, Metrics: meter, OnReadyChange: func() { tp.changes++ }, CookieKeys: func() [][]byte { return nil },
+	tp, engine := &testPlane{t: t}, testRelay(t)
+	opts := Options{Cluster: view, Logger: log, Folder: folder, Metrics: meter,
+		OnReadyChange: func() { tp.changes++ }, CookieKeys: func() [][]byte { return nil },
 		TLS: TLS{HasCertificate: func(host string) bool { return host == "certified.test" },
 			Challenge: func(string, string) (string, bool) { return "", false }}}
-	p.opts.Settings.AppBind = "127.0.0.1"
+	opts.Settings.AppBind = "127.0.0.1"
+	p := newPlane(opts)
+	tp.Plane = p
+	p.requests = &httpProxy{}
 	p.Balancer = balancer.New("h1")
 	p.Proxy = tcp.New(tcp.Options{Balancer: p.Balancer, Relay: engine, Requests: p.requests, Logger: log, Keep: &tp.kept})
 	p.Datagrams = udp.New(udp.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
-	p.pages = newPageStores(new(purges.Ledger))
+	pages := newPageStores(new(purges.Ledger))
 	p.Loads.plane = p
 	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]*pausedPeer), awaited: make(map[string]time.Time)}
-	p.learner = newLearner(p.base)
-	p.routes = newRoutes(p.base, p.learner, forgetful{})
-	p.requests.startEngine(p, engine)
+	p.learner = newLearner(opts)
+	p.routes = newRoutes(p, opts, pages, forgetful{})
+	p.requests.startEngine(p, opts, pages, engine)
 	p.learner.hasListeningWorker = p.routes.hasListeningWorker
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: folder, Node: "h1", Router: p.routes, Logger: log, Metrics: meter})
 	t.Cleanup(func() {

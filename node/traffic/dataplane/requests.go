@@ -15,10 +15,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/portable/api/findings"
-
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
+	"meshnode/balancer"
 	"meshnode/balancer/relay"
 	"meshnode/balancer/relay/nonblock"
 	"meshnode/balancer/tcp"
@@ -26,8 +26,10 @@ import (
 	"meshnode/balancer/web"
 	"meshnode/balancer/web/cache"
 	"meshnode/mesh/peerport"
+	"meshnode/node/cluster"
 	"meshnode/node/host/processes/procfs"
 	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 	"meshnode/node/traffic/dataplane/files"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
@@ -42,7 +44,15 @@ const (
 
 // httpProxy connects the HTTP engine to listeners, workers and peers.
 type httpProxy struct {
-	base
+	Balancer *balancer.Balancer
+	Proxy    *tcp.Server
+	cluster  *cluster.View
+	pages    *pageStores
+	log      hclog.Logger
+	deployed Deployed
+	tls      TLS
+	appBind  string
+
 	plane      *Plane
 	routes     *routes
 	engine     *web.Engine
@@ -69,12 +79,22 @@ type sitePort struct {
 }
 
 // startEngine must be called before any request is served.
-func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
-	h.base, h.routes, h.plane, h.ports = p.base, p.routes, p, make(map[string]sitePort)
+func (h *httpProxy) startEngine(p *Plane, opts Options, pages *pageStores, relayEngine *relay.Engine) {
+	h.Balancer = p.Balancer
+	h.Proxy = p.Proxy
+	h.cluster = p.cluster
+	h.pages = pages
+	h.log = p.log
+	h.deployed = opts.Deployed
+	h.tls = opts.TLS
+	h.appBind = opts.Settings.AppBind
+	h.plane = p
+	h.routes = p.routes
+	h.ports = make(map[string]sitePort)
 	h.peerPortClosed = make(chan struct{})
 	h.handshakes.init()
 	h.sites.passthrough.Store(&map[string]string{}) // an upgrade may come before the first configuration
-	h.files, h.store = files.New(), p.pages.store
+	h.files, h.store = files.New(), pages.store
 	p.routes.retire = func(w supervisor.Worker) { h.engine.Retire(w.App, w.ID) }
 	// Before an app's listener opens, the routes must show whether the app is balanced per request.
 	p.routes.isRouted = func(app string) bool {
@@ -90,8 +110,8 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 		OnRedirectLoop: func(app string, proxy netip.Addr) { h.loops.record(app, proxy, time.Now()) },
 		Node:           p.cluster.Node, Relay: relayEngine, Dialer: upstreamDialer{h}, Secrets: p.cookieKeys, TLSPort: h.httpsPort,
 		WrapsSessions: p.wrapsSessions,
-		IsHashed:      func(path string) bool { return p.opts.Deployed.Assets.IsHashed(path) },
-		Challenge:     p.opts.TLS.Challenge,
+		IsHashed:      func(path string) bool { return h.deployed.Assets.IsHashed(path) },
+		Challenge:     h.tls.Challenge,
 		Logger:        p.log,
 		MaxStreams:    tcp.RelayLimit()})
 }
@@ -104,7 +124,7 @@ func (p *Plane) wrapsSessions(name string) bool {
 
 // cookieKeys returns the sticky-session keys. Without a cluster key it uses the cluster ID, which clients never see.
 func (p *Plane) cookieKeys() [][]byte {
-	if keys := p.opts.CookieKeys(); keys != nil {
+	if keys := p.clusterCookieKeys(); keys != nil {
 		return keys
 	}
 	return [][]byte{[]byte(p.cluster.State().ID)}
@@ -112,7 +132,7 @@ func (p *Plane) cookieKeys() [][]byte {
 
 // syncSitePort opens, moves or closes a site port. The caller holds h.mu.
 func (h *httpProxy) syncSitePort(c *spec.Cluster, key, setting string, wanted bool) {
-	addr, state := net.JoinHostPort(h.opts.Settings.AppBind, c.Setting(setting)), h.ports[key]
+	addr, state := net.JoinHostPort(h.appBind, c.Setting(setting)), h.ports[key]
 	if state.addr != "" && (!wanted || state.addr != addr || h.cluster.Draining.Load()) {
 		h.Proxy.Listeners.Unlisten("", key)
 		state = sitePort{}

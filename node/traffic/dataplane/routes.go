@@ -12,9 +12,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/balancer"
 	"meshnode/balancer/tcp"
+	"meshnode/balancer/udp"
+	"meshnode/node/cluster"
 	"meshnode/node/host/processes/procfs"
+	"meshnode/node/traffic/dataplane/primaries"
 	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/nodeipc"
 	"meshnode/store/spec"
@@ -26,8 +31,25 @@ const window = 4
 
 // routes tells the data path which workers there are, and answers their listen calls.
 type routes struct {
-	base
-	plane     *Plane
+	Balancer  *balancer.Balancer
+	Proxy     *tcp.Server
+	Datagrams *udp.Server
+	cluster   *cluster.View
+	callers   *callerRouter
+	pages     *pageStores
+	primaries *primaries.Board
+	log       hclog.Logger
+
+	folder  string // the data folder
+	appBind string
+	zone    string
+	tags    map[string]string
+
+	onReadyChange func()
+	onStandby     func(w supervisor.Worker, reason string)
+	carryOut      func(order) reply // in this process
+	tell          func(order)       // this process and the previous ones
+
 	learner   *learner
 	shared    *sharedSockets
 	inherited *keptSockets
@@ -50,11 +72,37 @@ type routes struct {
 
 type listenKey struct{ app, key string }
 
-func newRoutes(b base, l *learner, shared tcp.Keep) *routes {
-	return &routes{base: b, learner: l, shared: newSharedSockets(shared), ready: make(map[string]map[string]bool),
-		retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker),
-		parts: make(map[string]parting), listeners: make(map[listenKey]*listener), inherited: &keptSockets{},
-		started: time.Now(), isRouted: func(string) bool { return true }}
+// newRoutes needs the plane's engines and its learner.
+func newRoutes(p *Plane, opts Options, pages *pageStores, shared tcp.Keep) *routes {
+	return &routes{
+		Balancer:      p.Balancer,
+		Proxy:         p.Proxy,
+		Datagrams:     p.Datagrams,
+		cluster:       p.cluster,
+		callers:       p.callers,
+		pages:         pages,
+		primaries:     opts.Primaries,
+		log:           p.log,
+		folder:        opts.Folder,
+		appBind:       opts.Settings.AppBind,
+		zone:          opts.Settings.Zone,
+		tags:          opts.Settings.Tags,
+		onReadyChange: opts.OnReadyChange,
+		onStandby:     opts.OnStandby,
+		carryOut:      p.carryOut,
+		tell:          p.tell,
+		learner:       p.learner,
+		shared:        newSharedSockets(shared),
+		inherited:     &keptSockets{},
+		started:       time.Now(),
+		ready:         make(map[string]map[string]bool),
+		takes:         make(map[string]supervisor.Worker),
+		parts:         make(map[string]parting),
+		listeners:     make(map[listenKey]*listener),
+		retire:        func(supervisor.Worker) {},
+		learns:        func(string) {},
+		isRouted:      func(string) bool { return true },
+	}
 }
 
 // Route implements supervisor.Router.
@@ -84,7 +132,7 @@ func (r *routes) Route(w supervisor.Worker) {
 	r.ready[w.App][w.ID] = w.Channel != nil
 	r.takes[w.ID] = w
 	r.publish(w.App)
-	r.opts.OnReadyChange()
+	r.onReadyChange()
 }
 
 // Unroute implements supervisor.Router.
@@ -97,7 +145,7 @@ func (r *routes) Unroute(w supervisor.Worker) {
 		r.publish(w.App)
 		r.Datagrams.Leave(w.ID)
 		r.retire(w)
-		r.opts.OnReadyChange()
+		r.onReadyChange()
 	}
 }
 

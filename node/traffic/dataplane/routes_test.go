@@ -22,7 +22,7 @@ func TestWorkersAreToldThatAPeerStops(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRoutes(base{}, nil, forgetful{})
+	r := newRoutes(&Plane{}, Options{}, nil, forgetful{})
 	r.takes["w"] = supervisor.Worker{ID: "w", Channel: family}
 	begun := time.Now()
 	for _, report := range []struct {

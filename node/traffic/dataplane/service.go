@@ -42,9 +42,9 @@ func (t serviceTarget) Dial(ctx context.Context) (net.Conn, error) {
 }
 
 // resetLingering asks the node's previous processes, which linger after an upgrade, to reset their connections to a worker.
-func (b base) resetLingering(w supervisor.Worker) {
-	if err := carried.RequestReset(b.opts.Folder, w.ID); err != nil {
-		b.log.Warn("connections from before the upgrade cannot be reset", "worker", w.ID, "err", err)
+func (r *routes) resetLingering(w supervisor.Worker) {
+	if err := carried.RequestReset(r.folder, w.ID); err != nil {
+		r.log.Warn("connections from before the upgrade cannot be reset", "worker", w.ID, "err", err)
 	}
 }
 
@@ -59,15 +59,15 @@ func (m *Marks) handleResetRequests() {
 
 // isHeldByProgram reports whether addr belongs to the external program at Service.Connect, which may change when it starts. The
 // node must not bind addr even while the program is down: the program could not restart, and the node would connect to itself.
-func (b base) isHeldByProgram(app spec.App, addr string) bool {
+func (r *routes) isHeldByProgram(app spec.App, addr string) bool {
 	if app.Service.Connect == "" {
 		return false
 	}
-	self := spec.Server{Name: b.cluster.Node, Zone: b.opts.Settings.Zone, Tags: b.opts.Settings.Tags, Temporary: b.cluster.IsTemporary()}
+	self := spec.Server{Name: r.cluster.Node, Zone: r.zone, Tags: r.tags, Temporary: r.cluster.IsTemporary()}
 	if !self.MayRun(app) {
 		return false
 	}
-	localHosts := []string{b.cluster.Node}
+	localHosts := []string{r.cluster.Node}
 	networks, _ := net.InterfaceAddrs() // on an error, loopback addresses are still recognized
 	for _, network := range networks {
 		if n, ok := network.(*net.IPNet); ok {
@@ -78,7 +78,7 @@ func (b base) isHeldByProgram(app spec.App, addr string) bool {
 		return app.Service.Occupies(addr, localHosts...)
 	}
 	key, _, port, _ := parseListenAddr(addr)
-	open := slices.ContainsFunc(b.Proxy.Listeners.List(), func(l tcp.Listener) bool { return l.App == app.Name && l.Key == key })
+	open := slices.ContainsFunc(r.Proxy.Listeners.List(), func(l tcp.Listener) bool { return l.App == app.Name && l.Key == key })
 	return !open && !leavesLoopbackFree(port)
 }
 
@@ -97,8 +97,8 @@ func (r *routes) serviceHooks() supervisor.ServiceHooks {
 		}
 		return out
 	}}
-	hooks.OnStandby = r.opts.OnStandby
-	if board := r.opts.Primaries; board != nil {
+	hooks.OnStandby = r.onStandby
+	if board := r.primaries; board != nil {
 		hooks.Isolated = board.IsIsolated
 		hooks.Arbiter = func(w supervisor.Worker) serves.Arbiter { return board.NewArbiter(w.App, w.ID) }
 	}
@@ -111,20 +111,20 @@ func (r *routes) publishRank(w supervisor.Worker) {
 	defer r.mu.Unlock()
 	if _, routed := r.ready[w.App][w.ID]; routed {
 		r.publish(w.App)
-		r.opts.OnReadyChange()
+		r.onReadyChange()
 	}
 }
 
-func (b base) findOtherWorkers(w supervisor.Worker) supervisor.Others {
-	picker := b.Balancer.Lookup(w.App)
+func (p *Plane) findOtherWorkers(w supervisor.Worker) supervisor.Others {
+	picker := p.Balancer.Lookup(w.App)
 	if picker == nil {
 		return supervisor.Others{}
 	}
 	local, remote := picker.Relief(w.ID)
 	// Relief reports other usable workers. Local ones do not count with Service.Connect: all stand for the same external program.
-	local = local && b.cluster.State().Apps.Get(w.App).Service.Connect == ""
+	local = local && p.cluster.State().Apps.Get(w.App).Service.Connect == ""
 	return supervisor.Others{Routed: picker.Elsewhere(), Healthy: local || remote}
 }
 
 // ResetPrimaries allows an app's replaced primaries to serve again.
-func (p *Plane) ResetPrimaries(app string) { p.opts.Primaries.Reset(app) }
+func (p *Plane) ResetPrimaries(app string) { p.primaries.Reset(app) }

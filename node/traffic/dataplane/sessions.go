@@ -29,7 +29,7 @@ func (p *Plane) PassSessions() {
 			fds[i] = p.FD
 		}
 		names++
-		return p.opts.Keeper.Hold(fmt.Sprint(keptSessions, names), meta, fds...)
+		return p.keeper.Hold(fmt.Sprint(keptSessions, names), meta, fds...)
 	})
 	if err != nil {
 		p.log.Warn("some clients of datagrams may get another worker", "err", err)

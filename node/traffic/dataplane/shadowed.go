@@ -25,7 +25,7 @@ func (p *Plane) updateShadowed(ctx context.Context) {
 		if !isTaken || app.Stopped || !app.IsService() || app.IsPreview() { // no other app uses a preview's database
 			continue
 		}
-		isInUse, isSure := p.opts.IsServiceInUse(ctx, k.app)
+		isInUse, isSure := p.isServiceInUse(ctx, k.app)
 		if isInUse || !isSure && !slices.Contains(p.unusedServices, k.app) {
 			shadowed = append(shadowed, k.app)
 		} else {
@@ -43,7 +43,7 @@ func (p *Plane) updateShadowed(ctx context.Context) {
 	for app := range r.ready {
 		r.publish(app)
 	}
-	p.opts.OnReadyChange()
+	p.onReadyChange()
 }
 
 // isHeldBack reports whether an app's workers here get no clients. The caller holds r.mu.

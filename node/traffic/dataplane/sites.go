@@ -89,7 +89,7 @@ func (h *httpProxy) rebuildRoutes() {
 	h.perRequest.Store(&perRequest)
 	h.sites.index.Store(c.Index)
 	h.pruneAccessLogs(c)
-	h.Proxy.InitGate("", h.sharedGate(c)) // after an upgrade, clients may arrive before watchApps has run
+	h.Proxy.InitGate("", sharedGate(c)) // after an upgrade, clients may arrive before watchApps has run
 	h.syncSitePort(c, keyHTTP, spec.SettingHTTPPort, needHTTP)
 	h.syncSitePort(c, keyHTTPS, spec.SettingHTTPSPort, needHTTPS)
 }
@@ -146,14 +146,14 @@ func (h *httpProxy) buildRoute(name string, app spec.App) web.Route {
 		Named: h.buildNamedParts(app, whole, static)}
 	r.Stripped, r.Counter, r.Canary =
 		rules.StrippedPrefixes(app.Web), h.plane.Counters.ForApp(app), &h.sites.rollouts.ensureSite(name).canary
-	if h.opts.Deployed.Assets != nil && !app.IsFileServer() {
+	if h.deployed.Assets != nil && !app.IsFileServer() {
 		r.Hashed = &h.sites.rollouts.ensureSite(name).hashed
 	}
 	if !app.IsFileServer() {
 		r.Pages = h.pages.forSite(app)
 	}
 	if static.folder == nil && r.Site.Files != nil {
-		r.FilesEmpty = h.opts.Deployed.Assets.SingleRelease(name)
+		r.FilesEmpty = h.deployed.Assets.SingleRelease(name)
 	}
 	for _, part := range rules.Parts(app.Web) {
 		r.Locations = append(r.Locations,
@@ -189,9 +189,9 @@ func (h *httpProxy) buildSite(app spec.App, part rules.Part, static siteFiles) *
 	} else if w.Protocol == spec.ProtocolGRPC && part.Port == 0 {
 		s.Protocol = web.GRPC
 	}
-	keepsAssets := h.opts.Deployed.Assets != nil && app.KeepsAssets()
+	keepsAssets := h.deployed.Assets != nil && app.KeepsAssets()
 	if (static.folder != nil || keepsAssets) && part.Port == 0 {
-		s.Files = newFileSource(files.Source{App: name, Folder: static.folder, Bundle: static.bundle, Assets: h.opts.Deployed.Assets},
+		s.Files = newFileSource(files.Source{App: name, Folder: static.folder, Bundle: static.bundle, Assets: h.deployed.Assets},
 			h.files, static.shelf)
 	}
 	if page := static.pages[w.MaintenancePage]; page != nil {
@@ -221,7 +221,7 @@ func runsNext(app spec.App) bool {
 // matchSecureHosts leaves out names like localhost, which would wait for ever. It returns nil if no host is left.
 func (h *httpProxy) matchSecureHosts(app spec.App) func(host string) bool {
 	secure := slices.DeleteFunc(slices.Clone(app.ListSecureHosts()), func(host string) bool {
-		return app.Web.TLS != spec.TLSManual && !h.opts.TLS.CanCertify(h.cluster.State(), host)
+		return app.Web.TLS != spec.TLSManual && !h.tls.CanCertify(h.cluster.State(), host)
 	})
 	if len(secure) == 0 {
 		return nil
@@ -275,13 +275,13 @@ func (h *httpProxy) loadFiles(name string, app spec.App) siteFiles {
 	root, locate := app.Web.Root, func(path string) string { return path }
 	running, _ := h.cluster.State().For(app, h.cluster.Node)
 	if !running.Bundle.IsZero() { // use the files of the release that this node runs
-		locate = func(path string) string { return h.opts.Deployed.ResolvePaths(running, path) }
+		locate = func(path string) string { return h.deployed.ResolvePaths(running, path) }
 		root = locate(running.Web.Root)
 	}
 	var user *rights.User
 	var err error
-	if h.opts.Deployed.LookupUser != nil {
-		user, err = h.opts.Deployed.LookupUser(running)
+	if h.deployed.LookupUser != nil {
+		user, err = h.deployed.LookupUser(running)
 	}
 	if err == nil { // on error, workers cannot start either and report the cause
 		if root != "" && !app.NeedsPassword() { // otherwise the workers serve the files and check the password

@@ -187,7 +187,7 @@ func testClosedSitePortWarns(t *testing.T, p *testPlane) {
 }
 
 func TestTrialCountsAnswersByRelease(t *testing.T) {
-	q := &httpProxy{routes: newRoutes(base{}, nil, forgetful{})}
+	q := &httpProxy{routes: newRoutes(&Plane{}, Options{}, nil, forgetful{})}
 	p, record, c := &Plane{requests: q}, q.newResponseRecorder("web"), &spec.Cluster{}
 	q.routes.takes = map[string]supervisor.Worker{"old": {Release: 1}, "new": {Release: 2}}
 	record("old", 500)
@@ -278,7 +278,7 @@ func testSiteFilesLastUntilTheirPathChanges(t *testing.T, p *testPlane) {
 }
 
 func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
-	p.requests.opts.TLS.Handshake = func(context.Context, *net.TCPConn) (net.Conn, error) { return nil, io.EOF }
+	p.requests.tls.Handshake = func(context.Context, *net.TCPConn) (net.Conn, error) { return nil, io.EOF }
 	for _, refused := range []bool{false, true} {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		must(t, err)
