@@ -11,19 +11,32 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"meshnode/node/cluster"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/evidence"
+	"meshnode/node/previews"
 	"meshnode/node/traffic/dataplane/passwords"
+	"meshnode/node/workers"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
 // appController commits changes to apps, which the nodes apply later. In a response, Alone means that no old release is a fallback.
 type appController struct {
-	base
-	view *overview
+	cluster     *cluster.View
+	keys        *join.Keyring
+	sup         *supervisor.Supervisor
+	workers     *workers.Workers
+	previews    *previews.Manager
+	credentials *credentialChecker
+	log         hclog.Logger
+	view        *overview
 }
 
 func (c *appController) routes() []api.Route {
@@ -35,7 +48,7 @@ func (c *appController) routes() []api.Route {
 		api.OpDelete.Handle(c.handleDelete), api.OpPurge.Handle(c.handlePurge),
 		api.OpMatchSecrets.Handle(c.handleUnchangedSecrets), api.OpMatchProduction.Handle(c.handleMatchProduction),
 		api.OpReleases.Handle(c.releases), api.OpRollback.Handle(c.rollback), api.OpPromote.Handle(c.promote),
-		api.OpDeploy.Handle(c.handleDeploy), api.OpDeployment.Handle(c.handleDeployment).Watchable(c.watchConfig),
+		api.OpDeploy.Handle(c.handleDeploy), api.OpDeployment.Handle(c.handleDeployment).Watchable(watchConfig(c.cluster)),
 		api.OpRollbackProject.Handle(c.handleProjectRollback), api.OpDrain.Handle(c.handleDrain), api.OpProjects.Handle(c.handleProjects),
 	}
 }
@@ -47,7 +60,7 @@ func (c *appController) updateApp(ctx context.Context, name string, edit func(*s
 	for range 5 {
 		app, ok := c.cluster.State().Apps.Lookup(name)
 		if !ok {
-			return api.Change{}, c.appNotFoundError(name)
+			return api.Change{}, appNotFoundError(c.cluster.State(), name)
 		}
 		app = app.Clone()
 		prev := app.Modified
@@ -149,7 +162,7 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 		app = state.InheritProtection(app, old).WithDeployMark(false)
 	}
 	if r.Restored == nil { // a restore brings back what has run before
-		err = cmp.Or(checkTrustedProxies(app, old), c.checkCredentials(ctx, app, false, false))
+		err = cmp.Or(checkTrustedProxies(app, old), c.credentials.checkCredentials(ctx, app, false, false))
 	}
 	return app, cmp.Or(err, c.checkPlacement(ctx, app), c.checkNotDrained(app))
 }
@@ -197,7 +210,7 @@ func (c *appController) checkBundle(ctx context.Context, b spec.Bundle, checkedB
 		return nil
 	}
 	checkedBundles[b.Name] = true
-	return c.opts.Workers.Files.CheckAvailable(ctx, b)
+	return c.workers.Files.CheckAvailable(ctx, b)
 }
 
 // checkAppFiles fails if the app's folder or bundle is missing. For a bundle it also records the deploying operator.
@@ -259,7 +272,7 @@ func (c *appController) handleReload(ctx context.Context, r api.Request, in api.
 		startsWork := a.IsStaged() && (a.Stopped || a.Job())
 		a.Order, a.Stopped = releaseOrder(a.Order, in.Order), false
 		if startsWork && !in.AllowProductionSecrets {
-			return true, c.checkStage(ctx, *a, spec.App{})
+			return true, c.credentials.checkStage(ctx, *a, spec.App{})
 		}
 		return true, nil
 	})
@@ -311,7 +324,7 @@ func (c *appController) handleScale(ctx context.Context, r api.Request, in api.S
 			a.Placement.Total = n
 			return false, err
 		}
-		n, err := parseWorkerCount(c.opts.Workers.PerServerCount(*a), in.Workers)
+		n, err := parseWorkerCount(c.workers.PerServerCount(*a), in.Workers)
 		a.Workers = n
 		return false, err
 	})

@@ -18,17 +18,17 @@ import (
 func TestKeeperFetchesEachEntryOnce(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	theirs := []api.AuditEntry{{Time: at, Node: "h1", App: "a"}, {Time: at.Add(time.Second), Node: "h3", App: "b"}}
-	b := withPeer(t, api.OpLocalAudit.Handle(func(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
+	view := withPeer(t, api.OpLocalAudit.Handle(func(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
 		if !q.Copies {
 			return api.Audit{Entries: theirs[:1]}, nil
 		}
 		return api.Audit{Entries: theirs}, nil
 	}))
 	dir := t.TempDir()
-	c := audit.NewTrail(b.cluster, hclog.NewNullLogger(), func(name string) string { return filepath.Join(dir, name) })
+	c := audit.NewTrail(view, hclog.NewNullLogger(), func(name string) string { return filepath.Join(dir, name) })
 	defer c.Close()
 	for range 2 {
-		must(t, c.FetchCopies(t.Context(), b.cluster.Client(b.cluster.Members()["h1"])))
+		must(t, c.FetchCopies(t.Context(), view.Client(view.Members()["h1"])))
 	}
 	stored, err := os.ReadFile(filepath.Join(dir, "audit-copies.log"))
 	must(t, err)

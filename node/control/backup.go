@@ -76,7 +76,7 @@ func (c *recoveryController) addSharedPaths(ctx context.Context, w *backup.Write
 		switch m := members[name]; {
 		case m.IsTemporary(): // skipped: restoring a short-lived server's files would replace another server's
 		case name == c.cluster.Node:
-			started, err = true, c.opts.Workers.Data.AddShared(w)
+			started, err = true, c.data.AddShared(w)
 		case m.Status == mesh.Left:
 		case !m.Status.Up():
 			err = errors.New("it is down")
@@ -110,7 +110,7 @@ func (c *recoveryController) listMissingPinnedData(state *spec.Cluster, data spe
 
 func (c *recoveryController) handleLocalBackup(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
 	w := backup.NewWriter(out)
-	if err := c.opts.Workers.Data.AddShared(w); err != nil {
+	if err := c.data.AddShared(w); err != nil {
 		return err
 	}
 	return w.Close()
@@ -118,7 +118,7 @@ func (c *recoveryController) handleLocalBackup(_ context.Context, _ api.Request,
 
 // addReleases adds each app's stable release, which For returns for the server "". A single export stores common chunks only once.
 func (c *recoveryController) addReleases(ctx context.Context, w *backup.Writer, state *spec.Cluster) error {
-	entries, export := 0, c.opts.Workers.Files.NewExport()
+	entries, export := 0, c.files.NewExport()
 	for name, app := range state.Apps.All() {
 		var writeErr error
 		app, _ = state.For(app, "")
@@ -153,7 +153,7 @@ func (c *recoveryController) handleRestoreShared(ctx context.Context, r api.Requ
 }
 
 func (c *recoveryController) handleLocalRestore(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
-	result, err := c.opts.Workers.Data.RestoreShared(in)
+	result, err := c.data.RestoreShared(in)
 	if err != nil {
 		return fmt.Errorf("restore the shared paths on %s: %w", c.cluster.Node, err)
 	}

@@ -18,7 +18,7 @@ func TestBackupNamesServersThatAreDown(t *testing.T) {
 		f.cluster.SetMembers(map[string]mesh.Member{"down": member("down", mesh.Failed), "left": member("left", mesh.Left),
 			"spot": temporaryMember("spot", mesh.Failed)})
 		w := backup.NewWriter(io.Discard)
-		must(t, (&recoveryController{base: f.base}).addSharedPaths(t.Context(), w))
+		must(t, f.newRecovery().addSharedPaths(t.Context(), w))
 		equal(t, "missing", w.Summary.Missing, []string{"the shared paths of down: it is down"})
 	})
 }
@@ -41,18 +41,18 @@ func TestBackupNamesPinnedDataThatItLacks(t *testing.T) {
 				want = []string{"the data of db, which is pinned to " + tt.node}
 			}
 			state := &spec.Cluster{Apps: spec.Apps{}.With("db", app)}
-			equal(t, "missing", (&recoveryController{base: f.base}).listMissingPinnedData(state, nil), want)
+			equal(t, "missing", f.newRecovery().listMissingPinnedData(state, nil), want)
 		}
 	})
 }
 
 func TestBackupHoldsTheReleaseThatServes(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		setZero(&f.opts.Workers.Files)
+		setZero(&f.workers.Files)
 		f.put(newApp("web", "stable"), false)
 		f.put(newApp("web", "untried"), true)
 		var file bytes.Buffer
-		client := f.serve((&recoveryController{base: f.base}).routes())
+		client := f.serve(f.newRecovery().routes())
 		save := func(r io.Reader) error { return errorOf(file.ReadFrom(r)) }
 		must(t, client.Transfer(t.Context(), api.OpBackup, api.Transfer{Read: save}))
 		var raw []byte

@@ -43,8 +43,8 @@ func TestStartStopDelete(t *testing.T) {
 		got, err = f.handleDelete(ctx, web, api.None{})
 		check(got, err, api.Change{Goal: api.GoalDeleted})
 		wantError(t, errorOf(f.handleDelete(ctx, web, api.None{})), api.CodeNotFound, "meshnode list")
-		wantError(t, f.checkAppExists("web"), api.CodeNotFound, "web")
-		must(t, f.checkAppExists(""))
+		wantError(t, checkAppExists(f.cluster.State(), "web"), api.CodeNotFound, "web")
+		must(t, checkAppExists(f.cluster.State(), ""))
 
 		app.Dir = filepath.Join(t.TempDir(), "missing")
 		wantError(t, errorOf(f.createOrReplace(ctx, api.StartRequest{App: app})), api.CodeInvalid, "is not on the server h2")
@@ -169,7 +169,7 @@ func TestReleasesAreListedNewestFirst(t *testing.T) {
 
 func TestOperatorCountsUntilReplacedRevokedOrExpired(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		ctx, r := t.Context(), &accessController{base: f.base}
+		ctx, r := t.Context(), &accessController{cluster: f.cluster, keys: f.keys}
 		create := func(name string, ttl float64) (api.Operator, error) {
 			return r.handleCreateOperator(ctx, api.Request{}, api.OperatorRequest{Name: name, Role: api.RoleViewer, TTL: ttl})
 		}
@@ -233,7 +233,7 @@ func TestSetChecksItsValues(t *testing.T) {
 
 func TestRestoreRecordsKeepsWhatIsThere(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		r := &recoveryController{base: f.base}
+		r := f.newRecovery()
 		restore := func(in api.RestoredRecords) error {
 			return errorOf(r.handleRestoreRecords(t.Context(), api.Request{}, in))
 		}
@@ -250,7 +250,7 @@ func TestRestoreRecordsKeepsWhatIsThere(t *testing.T) {
 
 func TestDrainedServer(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		db, self := newApp("db", "one"), &localController{base: f.base}
+		db, self := newApp("db", "one"), f.newLocal()
 		db.Placement = spec.Placement{Total: 1, Pinned: true}
 		f.place(db, map[string]int{"h2": 1})
 		f.put(newApp("web", "one"), false)

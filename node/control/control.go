@@ -25,7 +25,6 @@ import (
 	"meshnode/node/previews"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers"
-	"meshnode/node/workers/supervisor"
 	"meshnode/node/workers/supervisor/keeper"
 	"meshnode/store/spec"
 )
@@ -58,23 +57,21 @@ type Options struct {
 	Logger       hclog.Logger
 }
 
-type base struct {
-	opts    Options
-	cluster *cluster.View
-	plane   *dataplane.Plane
-	sup     *supervisor.Supervisor
-	keys    *join.Keyring
-	log     hclog.Logger
-
-	databases *databases.Manager
-	previews  *previews.Manager
-}
-
 // Control serves the API for operators and peers by delegating to one controller per area.
 type Control struct {
-	base
+	cluster   *cluster.View
+	keys      *join.Keyring
+	joiner    *join.Joiner
+	keeper    *keeper.Client
+	insights  *Insights
+	databases *databases.Manager
+	previews  *previews.Manager
+	dataDir   string
+	log       hclog.Logger
+
 	view     *overview // cluster-wide status and membership
 	apps     *appController
+	hosts    hostController
 	logs     *output // worker logs
 	access   *accessController
 	recovery *recoveryController
@@ -89,28 +86,103 @@ var ErrLeft = errors.New("left the cluster")
 
 // New returns a Control that is ready to serve. Close it after all of its users have stopped.
 func New(o Options) *Control {
-	b := base{opts: o, cluster: o.Joiner.Cluster, plane: o.Plane, sup: o.Plane.Supervisor, keys: o.Joiner.Keys, log: o.Logger}
-	recovery := &recoveryController{wake: make(chan struct{}, 1)}
-	view := &overview{}
-	disk := copies.Disk{Folder: o.Folder.Path("copies"), Node: b.cluster.Node, Metrics: o.Metrics,
+	view := o.Joiner.Cluster
+	keys := o.Joiner.Keys
+	c := &Control{
+		cluster:  view,
+		keys:     keys,
+		joiner:   o.Joiner,
+		keeper:   o.Keeper,
+		insights: o.Insights,
+		dataDir:  o.Folder.Dir,
+		log:      o.Logger,
+		view:     newOverview(o),
+		hosts:    hostController{cluster: view, describeHosts: o.DescribeHosts},
+		logs:     &output{cluster: view, keys: keys, plane: o.Plane, sup: o.Plane.Supervisor, log: o.Logger},
+		access:   &accessController{cluster: view, keys: keys},
+		recovery: newRecoveryController(o),
+	}
+	credentials := &credentialChecker{cluster: view, keys: keys, files: o.Workers.Files}
+	c.disk = copies.Disk{Folder: o.Folder.Path("copies"), Node: view.Node, Metrics: o.Metrics,
 		Passing: filepath.Join(o.Folder.Path("databases"), engine.ScratchPattern)}
-	b.databases = databases.New(databases.Options{Folder: o.Folder.Path("databases"), Cluster: b.cluster, Keys: b.keys, Copies: disk,
-		WriteSnapshot: recovery.writeSnapshot, OnChange: o.Insights.Events.Alert, Record: o.Insights.Events.Record, Gather: view.gather,
-		FindOwnURL: b.findOwnURL, Logger: o.Logger, Metrics: o.Metrics})
-	b.previews = previews.New(previews.Options{Cluster: b.cluster, Keys: b.keys, Databases: b.databases, MatchProduction: b.matchProduction,
-		MeasureDisk: b.MeasureDisk, Record: o.Insights.Events.Record, Logger: o.Logger, Metrics: o.Metrics})
-	recovery.copier = hourly.New(hourly.Options{Node: b.cluster.Node, Folder: o.Folder.Path("copying"), Data: o.Workers.Data,
-		OpenPlaces: b.databases.OpenPlaces, HasBucket: b.databases.HasBucket, Config: b.cluster.State, Now: time.Now, Logger: o.Logger})
-	err := errors.Join(disk.RemoveDrafts(), recovery.copier.RemoveLeftovers())
+	c.databases = databases.New(databases.Options{Folder: o.Folder.Path("databases"), Cluster: view, Keys: keys, Copies: c.disk,
+		WriteSnapshot: c.recovery.writeSnapshot, OnChange: o.Insights.Events.Alert, Record: o.Insights.Events.Record, Gather: c.view.gather,
+		FindOwnURL: credentials.findOwnURL, Logger: o.Logger, Metrics: o.Metrics})
+	c.previews = previews.New(previews.Options{Cluster: view, Keys: keys, Databases: c.databases, MeasureDisk: c.MeasureDisk,
+		MatchProduction: credentials.matchProduction, Record: o.Insights.Events.Record, Logger: o.Logger, Metrics: o.Metrics})
+	copier := hourly.New(hourly.Options{Node: view.Node, Folder: o.Folder.Path("copying"), Data: o.Workers.Data,
+		OpenPlaces: c.databases.OpenPlaces, HasBucket: c.databases.HasBucket, Config: view.State, Now: time.Now, Logger: o.Logger})
+	err := errors.Join(c.disk.RemoveDrafts(), copier.RemoveLeftovers())
 	if err != nil {
 		o.Logger.Warn("cannot remove unfinished copies", "err", err)
 	}
-	recovery.base = b
-	trail := audit.NewTrail(b.cluster, o.Logger, o.Folder.Path)
-	view.base, view.self = b, &localController{base: b, trail: trail, copier: recovery.copier}
-	o.Insights.initMonitoring(b, view)
-	return &Control{base: b, view: view, apps: &appController{base: b, view: view}, logs: &output{b}, access: &accessController{b},
-		recovery: recovery, trail: trail, disk: disk}
+	c.trail = audit.NewTrail(view, o.Logger, o.Folder.Path)
+	c.apps = &appController{cluster: view, keys: keys, sup: o.Plane.Supervisor, workers: o.Workers, previews: c.previews,
+		credentials: credentials, log: o.Logger, view: c.view}
+
+	// The databases call back into these two, which therefore had to exist first.
+	c.recovery.copier = copier
+	c.view.databases = c.databases
+	c.view.self = newLocalController(o, c.databases, copier, c.trail)
+
+	o.Insights.initMonitoring(o.Plane, o.Sampler, o.Cores, c.view)
+	return c
+}
+
+func newOverview(o Options) *overview {
+	return &overview{
+		cluster:      o.Joiner.Cluster,
+		keys:         o.Joiner.Keys,
+		plane:        o.Plane,
+		sup:          o.Plane.Supervisor,
+		files:        o.Workers.Files,
+		insights:     o.Insights,
+		log:          o.Logger,
+		appBind:      o.Settings.AppBind,
+		started:      o.Joiner.Started,
+		splitSetting: o.SplitSetting,
+		drain:        o.Drain,
+		shutdown:     o.Shutdown,
+	}
+}
+
+func newRecoveryController(o Options) *recoveryController {
+	return &recoveryController{
+		cluster: o.Joiner.Cluster,
+		keys:    o.Joiner.Keys,
+		files:   o.Workers.Files,
+		data:    o.Workers.Data,
+		keeper:  o.Keeper,
+		raftDir: o.Folder.Path("raft"),
+		log:     o.Logger,
+		wake:    make(chan struct{}, 1),
+	}
+}
+
+func newLocalController(o Options, dbs *databases.Manager, copier *hourly.Copier, trail *audit.Trail) *localController {
+	return &localController{
+		cluster:      o.Joiner.Cluster,
+		keys:         o.Joiner.Keys,
+		joiner:       o.Joiner,
+		plane:        o.Plane,
+		sup:          o.Plane.Supervisor,
+		workers:      o.Workers,
+		databases:    dbs,
+		insights:     o.Insights,
+		sampler:      o.Sampler,
+		copier:       copier,
+		trail:        trail,
+		dataDir:      o.Folder.Dir,
+		appBind:      o.Settings.AppBind,
+		zone:         o.Settings.Zone,
+		tags:         o.Settings.Tags,
+		cores:        o.Cores,
+		noWorkers:    o.Settings.NoWorkers,
+		addresses:    o.Addresses,
+		visitors:     o.Visitors,
+		certWarnings: o.CertWarnings,
+		dnsWarnings:  o.DNSWarnings,
+	}
 }
 
 // RunBackups takes the nightly backups and removes expired copies and previews until ctx ends. Only the leader calls it.
@@ -133,7 +205,7 @@ func (c *Control) LostAuditEntries() uint64 { return c.trail.CountLost() }
 
 // MembersChanged signals that a server has joined or left. It does not block.
 func (c *Control) MembersChanged() {
-	c.opts.Insights.Events.MembersChanged()
+	c.insights.Events.MembersChanged()
 	c.trail.MembersChanged()
 }
 
@@ -149,7 +221,7 @@ func (c *Control) Run(ctx context.Context) {
 	wg.Go(func() { c.recovery.watchRecovery(ctx) })
 	wg.Go(func() { c.trail.SyncCopies(ctx) })
 	wg.Go(func() { c.apps.syncDataMap(ctx) })
-	wg.Go(func() { c.opts.Insights.run(ctx) })
+	wg.Go(func() { c.insights.run(ctx) })
 	wg.Go(func() { c.databases.Run(ctx) })
 	wg.Go(func() { c.recovery.copier.Run(ctx) })
 	wg.Wait()
@@ -183,12 +255,12 @@ func (c *Control) IsListenerUnused(ctx context.Context, app, key string) bool {
 // Routes returns the API routes for operators.
 func (c *Control) Routes() []api.Route {
 	return slices.Concat(c.view.routes(), c.apps.routes(), c.logs.routes(), c.access.routes(), c.recovery.routes(),
-		c.opts.Insights.routes(), c.databases.Routes(), c.previews.Routes(), hostController{c.base}.routes(),
+		c.insights.routes(), c.databases.Routes(), c.previews.Routes(), c.hosts.routes(),
 		[]api.Route{c.trail.Route(), api.OpUpgrade.Handle(c.handleUpgrade), api.OpUpgradeStatus.Handle(c.handleUpgradeStatus)})
 }
 
-func (c base) appNotFoundError(name string) error {
-	names := slices.Collect(c.cluster.State().Apps.Names())
+func appNotFoundError(state *spec.Cluster, name string) error {
+	names := slices.Collect(state.Apps.Names())
 	remedy := "see: meshnode list"
 	if suggestion := config.Nearest(name, names); suggestion != "" {
 		remedy = fmt.Sprintf("did you mean %q?", suggestion)
@@ -196,22 +268,22 @@ func (c base) appNotFoundError(name string) error {
 	return api.Errorf(api.CodeNotFound, remedy, "there is no app %q", name)
 }
 
-func (c base) checkAppExists(app string) error {
-	if app != "" && !c.cluster.State().Apps.Has(app) {
-		return c.appNotFoundError(app)
+func checkAppExists(state *spec.Cluster, app string) error {
+	if app != "" && !state.Apps.Has(app) {
+		return appNotFoundError(state, app)
 	}
 	return nil
 }
 
 // watchConfig wraps Store.Watch. Routes are built before the store is open, so they cannot bind that method directly.
-func (c base) watchConfig(ctx context.Context) <-chan *spec.Cluster {
-	return c.cluster.Store.Watch(ctx)
+func watchConfig(view *cluster.View) func(context.Context) <-chan *spec.Cluster {
+	return func(ctx context.Context) <-chan *spec.Cluster { return view.Store.Watch(ctx) }
 }
 
 // raftState returns this server's Raft position.
-func (c base) raftState() *api.ServerState {
-	st := c.cluster.Store.Status()
-	s := &api.ServerState{ID: c.cluster.ID, Leader: st.LeaderID, Quorum: st.Quorum}
-	s.LastIndex, s.LastTerm, s.Term = c.cluster.Store.Last()
+func raftState(view *cluster.View) *api.ServerState {
+	st := view.Store.Status()
+	s := &api.ServerState{ID: view.ID, Leader: st.LeaderID, Quorum: st.Quorum}
+	s.LastIndex, s.LastTerm, s.Term = view.Store.Last()
 	return s
 }

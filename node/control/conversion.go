@@ -19,7 +19,8 @@ import (
 const obstacleTimeout = 20 * time.Second
 
 // convertProject gives the apps of a deploy their project's own user, and closes their ports, wherever that takes nothing from them.
-func (c base) convertProject(ctx context.Context, wanted []deployment.DesiredApp, renamed map[string]string, state *spec.Cluster) {
+func (c *appController) convertProject(ctx context.Context, wanted []deployment.DesiredApp, renamed map[string]string,
+	state *spec.Cluster) {
 	query := deployment.NewObstacleQuery(wanted, renamed, state)
 	if query.Project == "" && len(query.OpenSites) == 0 || !c.cluster.Supports(feature.Protection) {
 		return
@@ -28,12 +29,12 @@ func (c base) convertProject(ctx context.Context, wanted []deployment.DesiredApp
 }
 
 // gatherObstacles counts a server that cannot be asked as an obstacle to apps that have run before.
-func (c base) gatherObstacles(ctx context.Context, query api.ObstacleQuery) api.Obstacles {
+func (c *appController) gatherObstacles(ctx context.Context, query api.ObstacleQuery) api.Obstacles {
 	ctx, cancel := context.WithTimeout(ctx, obstacleTimeout)
 	defer cancel()
 	answers := make(map[string]api.Obstacles)
 	local := func(ctx context.Context) (api.Obstacles, error) {
-		return c.handleLocalObstacles(ctx, api.Request{}, query)
+		return c.view.self.handleLocalObstacles(ctx, api.Request{}, query)
 	}
 	remote := func(ctx context.Context, peer *api.Client) (api.Obstacles, error) {
 		return api.Ask(ctx, peer, api.OpLocalObstacles, query)
@@ -67,8 +68,8 @@ func (c base) gatherObstacles(ctx context.Context, query api.ObstacleQuery) api.
 	return all
 }
 
-func (c base) handleLocalObstacles(ctx context.Context, _ api.Request, in api.ObstacleQuery) (api.Obstacles, error) {
-	data := c.opts.Workers.Data
+func (c *localController) handleLocalObstacles(ctx context.Context, _ api.Request, in api.ObstacleQuery) (api.Obstacles, error) {
+	data := c.workers.Data
 	out := api.Obstacles{IsAffected: data.Isolation().IsolatesSingly(), Clients: make(map[string]string)}
 	for _, site := range in.OpenSites {
 		out.Clients[site] = c.plane.FindOutsideClient(site)
@@ -82,7 +83,7 @@ func (c base) handleLocalObstacles(ctx context.Context, _ api.Request, in api.Ob
 		if !exists || app.Bundle.IsZero() {
 			continue
 		}
-		root := appdata.RootApp{App: app, IsBuilt: c.opts.Workers.Files.FetchRoot(ctx, app.Bundle).BuildOn != ""}
+		root := appdata.RootApp{App: app, IsBuilt: c.workers.Files.FetchRoot(ctx, app.Bundle).BuildOn != ""}
 		root.Secrets, _ = c.keys.Secrets(app) // one that does not open names no file
 		for _, slot := range c.sup.StatusOf(name) {
 			if slot.PID > 0 {

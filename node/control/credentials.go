@@ -7,23 +7,33 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/cluster"
+	"meshnode/node/cluster/join"
 	"meshnode/node/databases"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/assets"
+	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
 )
 
+// credentialChecker finds the credentials that apps get, and keeps those of production away from stages.
+type credentialChecker struct {
+	cluster *cluster.View
+	keys    *join.Keyring
+	files   *delivery.Delivery
+}
+
 // readSettingsFiles returns the files of an app's release that may give it variables or the URL of a database, by path.
-func (c base) readSettingsFiles(ctx context.Context, app spec.App) (map[string][]byte, error) {
+func (c *credentialChecker) readSettingsFiles(ctx context.Context, app spec.App) (map[string][]byte, error) {
 	if app.Bundle.IsZero() {
 		return map[string][]byte{}, nil
 	}
 	isWanted := func(name string) bool {
 		return secrets.IsEnvFile(name, app.Command) || secrets.IsStageFile(name, app.Stage()) || secrets.IsSettingsFile(name)
 	}
-	files, err := assets.ReadFiles(ctx, c.opts.Workers.Files.NewChunkReader(), app.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
+	files, err := assets.ReadFiles(ctx, c.files.NewChunkReader(), app.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "see: meshnode status; then try again", "the files of %s cannot be read: %v", app.Name,
 			err)
@@ -39,7 +49,7 @@ func (c base) readSettingsFiles(ctx context.Context, app spec.App) (map[string][
 }
 
 // listVariables returns an app's own variables with those of its databases, and the names of the secret ones.
-func (c base) listVariables(app spec.App) (variables map[string]string, secret []string) {
+func (c *credentialChecker) listVariables(app spec.App) (variables map[string]string, secret []string) {
 	variables = maps.Collect(maps.All(app.Env))
 	opened, _ := databases.ListSecrets(c.cluster.State(), c.keys, app) // a secret that does not open reaches no process
 	opened, _ = secrets.SplitFiles(opened)
@@ -48,12 +58,12 @@ func (c base) listVariables(app spec.App) (variables map[string]string, secret [
 }
 
 // listOwnCredentials leaves out the app's files.
-func (c base) listOwnCredentials(app spec.App) []api.Credential {
+func (c *credentialChecker) listOwnCredentials(app spec.App) []api.Credential {
 	return append(secrets.ListCredentials(c.listVariables(app)), secrets.ListRemoteURLs("args", strings.Join(app.Command, " "))...)
 }
 
 // listCredentials returns the credentials that an app's processes get. A variable of the app hides the one in a file.
-func (c base) listCredentials(ctx context.Context, app spec.App) ([]api.Credential, error) {
+func (c *credentialChecker) listCredentials(ctx context.Context, app spec.App) ([]api.Credential, error) {
 	files, err := c.readSettingsFiles(ctx, app)
 	if err != nil {
 		return nil, err
@@ -80,7 +90,7 @@ func mergeEnvFiles(files map[string][]byte, name string) map[string]string {
 }
 
 // findOwnURL returns the file from which some app of a project takes a database's variable, or "".
-func (c base) findOwnURL(ctx context.Context, project, variable string) (string, error) {
+func (c *credentialChecker) findOwnURL(ctx context.Context, project, variable string) (string, error) {
 	for _, app := range c.cluster.State().AppsOf(project) {
 		if app.SetsVariable(variable) || app.IsFileServer() {
 			continue
@@ -99,7 +109,7 @@ func (c base) findOwnURL(ctx context.Context, project, variable string) (string,
 }
 
 // newMask returns the mask for the present and the former secrets of an app.
-func (c base) newMask(name string) *secrets.Mask {
+func (c *output) newMask(name string) *secrets.Mask {
 	state := c.cluster.State()
 	versions := []spec.App{state.Apps.Get(name)}
 	for _, past := range state.History[name] {

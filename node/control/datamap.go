@@ -33,7 +33,7 @@ func (c *appController) syncDataMap(ctx context.Context) {
 		c.recordVanished(ctx)
 		state = c.cluster.State()
 		start := time.Now()
-		written := c.opts.Workers.Data.WrittenPaths()
+		written := c.workers.Data.WrittenPaths()
 		changes := c.listDataChanges(state.Data, written)
 		// Scans take 0.5% of a core, or up to 5% if split data would otherwise go unreported for a minute.
 		pause = max(dataMapInterval, min(200*time.Since(start), 30*time.Second), min(20*time.Since(start), 10*time.Minute))
@@ -80,7 +80,7 @@ func (c *appController) listDataChanges(recorded spec.DataMap, written map[strin
 		}
 	}
 	for project, servers := range recorded {
-		isMissed := func(path string) bool { return !c.opts.Workers.Data.IsCommon(project, path) }
+		isMissed := func(path string) bool { return !c.workers.Data.IsCommon(project, path) }
 		for node, paths := range servers {
 			isUnwanted := !slices.Contains(members, node) && !slices.ContainsFunc(appdata.SelectValuable(paths), isMissed)
 			if isUnwanted || node == self && written[project] == nil {

@@ -24,7 +24,7 @@ func (c *recoveryController) handleMoveData(ctx context.Context, r api.Request, 
 }
 
 func (c *recoveryController) runDataStep(ctx context.Context, node, step string, in api.DataMove) (out api.DataMoveResult, _ error) {
-	files, members := c.opts.Workers.Files, c.cluster.Members()
+	files, members := c.files, c.cluster.Members()
 	transfer, err := api.NewDataTransfer(in, &out, node, step)
 	switch {
 	case err != nil:
@@ -57,5 +57,5 @@ func (c *recoveryController) handleSendData(_ context.Context, _ api.Request, bo
 	if err != nil {
 		return err
 	}
-	return c.opts.Workers.Data.SendData(in.Bundle, out)
+	return c.data.SendData(in.Bundle, out)
 }

@@ -66,7 +66,7 @@ func (c *appController) handlePurge(ctx context.Context, r api.Request, _ api.No
 func (c *appController) findDeletable(name string) (spec.App, error) {
 	app, exists := c.cluster.State().Apps.Lookup(name)
 	if !exists {
-		return app, c.appNotFoundError(name)
+		return app, appNotFoundError(c.cluster.State(), name)
 	}
 	if app.IsDatabase() {
 		return app, managedDatabaseError(name)
@@ -106,7 +106,7 @@ func (c *appController) keepSecrets(ctx context.Context, app spec.App) ([]string
 }
 
 // storeDeleted replaces the record of a deleted app. An empty text removes it.
-func (c base) storeDeleted(ctx context.Context, app, sealed string) error {
+func (c *appController) storeDeleted(ctx context.Context, app, sealed string) error {
 	secret := fsm.Secret{Name: spec.DeletedPrefix + app, Text: sealed, PrevModified: fsm.Any, Time: time.Now().Unix()}
 	if c.cluster.State().Secrets[secret.Name].Text == sealed {
 		return nil
@@ -115,7 +115,7 @@ func (c base) storeDeleted(ctx context.Context, app, sealed string) error {
 	return err
 }
 
-func (c base) loadDeleted(app string) (kept deletedApp, isKept bool) {
+func (c *appController) loadDeleted(app string) (kept deletedApp, isKept bool) {
 	name := spec.DeletedPrefix + app
 	secret, isKept := c.cluster.State().Secrets[name]
 	if !isKept || c.keys == nil {
@@ -126,7 +126,7 @@ func (c base) loadDeleted(app string) (kept deletedApp, isKept bool) {
 }
 
 // dropOldestDeleted makes room for another record. Those of projects with data or a database stay.
-func (c base) dropOldestDeleted(ctx context.Context) {
+func (c *appController) dropOldestDeleted(ctx context.Context) {
 	state := c.cluster.State()
 	var apps []string
 	for name := range state.Secrets {
@@ -150,15 +150,15 @@ func (c base) dropOldestDeleted(ctx context.Context) {
 	c.log.Warn("the secrets of the oldest deleted app make room", "app", oldest, "err", err)
 }
 
-func (c base) findOrigin(ctx context.Context, app spec.App) string {
+func (c *appController) findOrigin(ctx context.Context, app spec.App) string {
 	if app.Bundle.IsZero() {
 		return ""
 	}
-	return c.opts.Workers.Files.FetchRoot(ctx, app.Bundle).From
+	return c.workers.Files.FetchRoot(ctx, app.Bundle).From
 }
 
 // isSuccessor reports whether a new app is the deleted one again, and not another project's app of the same name.
-func (c base) isSuccessor(ctx context.Context, app spec.App, project string, kept deletedApp) bool {
+func (c *appController) isSuccessor(ctx context.Context, app spec.App, project string, kept deletedApp) bool {
 	if app.Bundle.IsZero() {
 		return kept.Project == "" && kept.Folder == app.Dir
 	}
@@ -168,7 +168,7 @@ func (c base) isSuccessor(ctx context.Context, app spec.App, project string, kep
 }
 
 // restoreSecrets gives a new app the secrets that it had when it was deleted, unless it sets them itself. The notes say so.
-func (c base) restoreSecrets(ctx context.Context, app spec.App, project string) (_ spec.App, notes []string) {
+func (c *appController) restoreSecrets(ctx context.Context, app spec.App, project string) (_ spec.App, notes []string) {
 	kept, isKept := c.loadDeleted(app.Name)
 	if !isKept || app.IsPreview() || c.cluster.State().Apps.Has(app.Name) || !c.isSuccessor(ctx, app, project, kept) {
 		return app, nil

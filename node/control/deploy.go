@@ -85,7 +85,7 @@ func (c *appController) listLostNodeNotes(ctx context.Context, apps []spec.App, 
 	if i < 0 {
 		return nil
 	}
-	files := c.opts.Workers.Files
+	files := c.workers.Files
 	version := files.FetchRoot(ctx, before.Apps.Get(apps[i].Name).Bundle).Built.NodeJS
 	if version == "" || files.FetchRoot(ctx, apps[i].Bundle).Built.Sources != "" {
 		return nil
@@ -185,7 +185,7 @@ func (c *appController) commitDeploy(ctx context.Context, r deployment.Request, 
 		return api.Deployment{}, err
 	}
 	if !r.AllowProductionSecrets {
-		if err := c.checkDeploymentCredentials(ctx, d); err != nil {
+		if err := c.credentials.checkDeploymentCredentials(ctx, d); err != nil {
 			return api.Deployment{}, err
 		}
 	}
@@ -233,7 +233,7 @@ func isChanging(state *spec.Cluster, app string) bool {
 }
 
 // catchUpIfBlocked syncs with the leader if the app seems missing or locked: the previous command may have gone through another server.
-func (c base) catchUpIfBlocked(ctx context.Context, app string) {
+func (c *appController) catchUpIfBlocked(ctx context.Context, app string) {
 	if state := c.cluster.State(); !state.Apps.Has(app) || isChanging(state, app) {
 		_ = c.cluster.CatchUp(ctx) // best effort: on failure the change is rejected
 	}

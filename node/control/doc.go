@@ -1,6 +1,7 @@
 // Package control implements a node's API handlers for operators and peers. Each area has its own type: overview (the whole cluster),
-// localController (this node), appController, output (worker logs), accessController (operator certificates) and
-// recoveryController (backups and quorum loss).
+// localController (this node), appController, credentialChecker (what a stage may not have), hostController (added domains), output
+// (worker logs), accessController (operator certificates) and recoveryController (backups and quorum loss). New gives each only what
+// it uses.
 //
 // The package neither proxies connections nor starts workers. It commits changes to the replicated configuration, which node/traffic/dataplane and
 // node/workers follow. Package node/portable/api defines the operations, their required roles and their wording in the audit log.

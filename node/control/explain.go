@@ -10,7 +10,7 @@ func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.Expla
 	if q.Node == "" || q.Node == c.cluster.Node {
 		return c.handleLocalExplain(ctx, r, q)
 	}
-	if err := c.checkAppExists(q.App); err != nil {
+	if err := checkAppExists(c.cluster.State(), q.App); err != nil {
 		return api.Explanation{}, err
 	}
 	m, ok := c.cluster.Members()[q.Node]
@@ -24,7 +24,7 @@ func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.Expla
 }
 
 func (c *overview) handleLocalExplain(_ context.Context, _ api.Request, q api.ExplainQuery) (api.Explanation, error) {
-	if err := c.checkAppExists(q.App); err != nil {
+	if err := checkAppExists(c.cluster.State(), q.App); err != nil {
 		return api.Explanation{}, err
 	}
 	return c.plane.Explain(q), nil

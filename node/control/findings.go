@@ -62,8 +62,8 @@ func measureFreeResources(dataFolder string) *api.Free {
 }
 
 // MeasureDisk returns the free bytes of the data folder's disk. They are low for previews below a tenth of the disk, at most 10 GiB.
-func (c base) MeasureDisk() (free uint64, isLow bool) {
-	found := measureFreeResources(c.opts.Folder.Dir)
+func (c *Control) MeasureDisk() (free uint64, isLow bool) {
+	found := measureFreeResources(c.dataDir)
 	if found == nil {
 		return 0, false
 	}

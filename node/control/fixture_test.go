@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
 	"meshnode/mesh/meshtest"
@@ -40,19 +41,34 @@ func advanceClock(d time.Duration) {
 func withServer(t *testing.T, test func(t *testing.T, f fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := newSoloBase(t)
+		view := newSoloView(t)
 		key, err := peerport.NewKey()
 		must(t, err)
-		b.keys = join.NewKeyring(key)
-		b.opts = Options{Joiner: &join.Joiner{Self: join.Self{Started: time.Now()}},
-			Workers:      workers.New(workers.Options{Cluster: b.cluster, Cores: 4}),
-			Insights:     NewInsights(filepath.Join(t.TempDir(), "events"), b.cluster, b.keys, b.log),
-			SplitSetting: func(_ context.Context, _, value string) (string, error) { return value, nil }}
-		b.databases = databases.New(databases.Options{Cluster: b.cluster, Keys: b.keys})
-		f := fixture{&appController{base: b, view: &overview{base: b}}, t}
+		keys := join.NewKeyring(key)
+		log := hclog.NewNullLogger()
+		f := fixture{t: t, appController: &appController{cluster: view, keys: keys, log: log,
+			workers:     workers.New(workers.Options{Cluster: view, Cores: 4}),
+			credentials: &credentialChecker{cluster: view, keys: keys}}}
+		f.view = &overview{cluster: view, keys: keys, log: log, started: time.Now(),
+			insights:     NewInsights(filepath.Join(t.TempDir(), "events"), view, keys, log),
+			databases:    databases.New(databases.Options{Cluster: view, Keys: keys}),
+			splitSetting: func(_ context.Context, _, value string) (string, error) { return value, nil }}
 		f.setOthers()
 		test(t, f)
 	})
+}
+
+func (f fixture) newRecovery() *recoveryController {
+	return &recoveryController{cluster: f.cluster, keys: f.keys, files: f.workers.Files, data: f.workers.Data, log: f.log}
+}
+
+func (f fixture) newLocal() *localController {
+	return &localController{cluster: f.cluster, keys: f.keys, sup: f.sup, workers: f.workers, databases: f.view.databases,
+		insights: f.view.insights, joiner: &join.Joiner{Self: join.Self{Started: f.view.started}}}
+}
+
+func (f fixture) newControl() *Control {
+	return &Control{cluster: f.cluster, keys: f.keys, databases: f.view.databases, log: f.log, view: f.view}
 }
 
 func member(name string, status mesh.Status) mesh.Member {

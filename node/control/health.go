@@ -11,7 +11,7 @@ import (
 )
 
 // gatherFacts returns the input of health.Assess.
-func (c base) gatherFacts(reports map[string]api.LocalStatus) health.Cluster {
+func (c *overview) gatherFacts(reports map[string]api.LocalStatus) health.Cluster {
 	facts := health.Cluster{Config: c.cluster.State(), Up: make(map[string]spec.Server), Members: c.cluster.PermanentNames(),
 		Reports: reports}
 	for name, m := range c.cluster.Members() {

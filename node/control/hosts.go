@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/cluster"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
@@ -16,7 +17,10 @@ import (
 )
 
 // hostController adds domains to sites, removes and lists them. A caller that is limited to a project learns nothing of other projects.
-type hostController struct{ base }
+type hostController struct {
+	cluster       *cluster.View
+	describeHosts func(c *spec.Cluster, site spec.Site, hosts []string) []api.Host
+}
 
 func (c hostController) routes() []api.Route {
 	return []api.Route{api.OpHosts.Handle(c.handleList), api.OpAddHosts.Handle(c.handleAdd), api.OpRemoveHosts.Handle(c.handleRemove)}
@@ -42,7 +46,7 @@ func (c hostController) handleAdd(ctx context.Context, r api.Request, in api.Hos
 	if err != nil {
 		return nil, err
 	}
-	return c.opts.DescribeHosts(c.cluster.State(), site, in.Hosts), nil
+	return c.describeHosts(c.cluster.State(), site, in.Hosts), nil
 }
 
 // isForPullRequests reports whether the host is like pr-12.shop.example.com. A customer who signs up with it would block that preview.
@@ -149,7 +153,7 @@ func (c hostController) handleList(ctx context.Context, _ api.Request, q api.Hos
 	for _, site := range sites {
 		hosts := slices.Concat(site.App.Web.Hosts, added[keyOfSite(site)])
 		hosts = slices.DeleteFunc(hosts, func(host string) bool { return q.Host != "" && host != q.Host })
-		all = append(all, c.opts.DescribeHosts(state, site, hosts)...)
+		all = append(all, c.describeHosts(state, site, hosts)...)
 	}
 	slices.SortStableFunc(all, func(a, b api.Host) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(all, func(a, b api.Host) bool { return a.Name == b.Name }), nil
@@ -186,7 +190,7 @@ func (c hostController) findSite(ctx context.Context, name string) (spec.Site, e
 		return spec.Site{}, caller.Refuse(fmt.Sprintf("use %q, which is no app of that project", spec.Clip(name, spec.MaxNameLength)))
 	}
 	if !exists {
-		return spec.Site{}, c.appNotFoundError(name)
+		return spec.Site{}, appNotFoundError(c.cluster.State(), name)
 	}
 	return state.SiteOf(app.Name), nil
 }

@@ -12,11 +12,13 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/databases"
+	"meshnode/node/host/load"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/events"
 	"meshnode/node/monitor/notify"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/secrets"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -69,10 +71,10 @@ func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
 	i.Events.Record(events.DescribeStandby(w, reason, i.cluster.Node))
 }
 
-func (i *Insights) initMonitoring(b base, view *overview) {
-	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.opts.Sampler, Cores: b.opts.Cores,
+func (i *Insights) initMonitoring(plane *dataplane.Plane, sampler *load.Sampler, cores int, view *overview) {
+	i.Monitor = monitor.New(monitor.Options{Cluster: i.cluster, Plane: plane, Sampler: sampler, Cores: cores,
 		Folder: i.folder, OnChange: i.Events.Alert})
-	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,
+	i.Watcher = notify.New(notify.Options{Cluster: i.cluster, Events: i.Events, OpenSecret: i.keys.OpenShared, AppSecrets: i.keys.Secrets,
 		ClusterStatus: func(ctx context.Context) api.Status { return view.seen(view.gather(ctx, api.Scope{})) }})
 }
 

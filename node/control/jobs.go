@@ -28,7 +28,7 @@ func (c *localController) listRuns(scope api.Scope, slots map[string][]superviso
 		if !app.Job() {
 			continue
 		}
-		all[name] = c.opts.Insights.Events.ListRuns(app, count)
+		all[name] = c.insights.Events.ListRuns(app, count)
 		for _, s := range slots[name] {
 			if s.Runs() {
 				run := events.NewRun(app, supervisor.Worker{Slot: s.Slot, Release: s.Release}, c.cluster.Node)

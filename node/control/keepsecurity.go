@@ -18,7 +18,8 @@ import (
 
 // keepSecurity returns the app of a rollback with the credentials and guards of current, and the names of what it has kept.
 // The undoing of a change of settings restores all of them.
-func (c base) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (_ spec.App, kept []string, err error) {
+func (c *appController) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (
+	_ spec.App, kept []string, err error) {
 	if restored.Bundle.Name == current.Bundle.Name && !current.HasDeployMark() {
 		return restored, nil, nil
 	}
@@ -49,7 +50,7 @@ func keepSetting(app spec.App, key string, current spec.App) spec.App {
 }
 
 // adoptBundledFiles makes secrets of the env files that an older release has among its files, if they are secrets now.
-func (c base) adoptBundledFiles(ctx context.Context, restored, current spec.App) (spec.App, error) {
+func (c *appController) adoptBundledFiles(ctx context.Context, restored, current spec.App) (spec.App, error) {
 	isWanted := func(name string) bool {
 		key := spec.SecretFilePrefix + name
 		return current.Process.SecretEnv[key] != "" && restored.Process.SecretEnv[key] == ""
@@ -57,7 +58,7 @@ func (c base) adoptBundledFiles(ctx context.Context, restored, current spec.App)
 	if len(current.SecretVariables()) == len(current.Process.SecretEnv) || restored.Bundle.IsZero() {
 		return restored, nil
 	}
-	files, err := assets.ReadFiles(ctx, c.opts.Workers.Files.NewChunkReader(), restored.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
+	files, err := assets.ReadFiles(ctx, c.workers.Files.NewChunkReader(), restored.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
 	if err != nil || len(files) == 0 {
 		return restored, err
 	}
@@ -91,7 +92,7 @@ func keepLogins(app, current spec.App, kept []string) (spec.App, []string) {
 }
 
 // keepCredentials gives app the secrets of current, and its plain variables that are credentials. Those that only app has stay.
-func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string, err error) {
+func (c *appController) keepCredentials(app, current spec.App) (_ spec.App, kept []string, err error) {
 	opened, err := c.keys.Secrets(current)
 	if err != nil {
 		return app, nil, nil //nolint:nilerr // the rollback may be what repairs a secret that does not open
@@ -129,7 +130,7 @@ func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string,
 }
 
 // keepProjectSecurity applies keepSecurity to each app of a project's rollback. An app that returns after a rename takes its successor's.
-func (c base) keepProjectSecurity(ctx context.Context, wanted []deployment.DesiredApp, state *spec.Cluster, withOldSecrets bool) (
+func (c *appController) keepProjectSecurity(ctx context.Context, wanted []deployment.DesiredApp, state *spec.Cluster, withOldSecrets bool) (
 	notes []string, err error,
 ) {
 	for i, w := range wanted {

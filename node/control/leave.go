@@ -36,11 +36,11 @@ func (c *overview) handleLeave(ctx context.Context, _ api.Request, _ api.None) (
 }
 
 func (c *overview) drainAndLeave(ctx context.Context) {
-	c.opts.Drain()
+	c.drain()
 	if c.announceLeave(ctx) {
-		c.opts.Shutdown(ErrLeft)
+		c.shutdown(ErrLeft)
 	} else {
-		c.opts.Shutdown(nil)
+		c.shutdown(nil)
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *overview) handleLeaveMember(ctx context.Context, r api.Request, _ api.N
 func (c *overview) handleLocalLeave(context.Context, api.Request, api.None) (api.None, error) {
 	err := c.beginLeave()
 	if err == nil {
-		c.opts.Shutdown(ErrLeaveRequested)
+		c.shutdown(ErrLeaveRequested)
 	}
 	return api.None{}, err
 }

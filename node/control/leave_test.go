@@ -12,9 +12,9 @@ import (
 
 func TestServerWithoutASuccessorStays(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		f.view.opts.Drain = func() { t.Error("a server that may not leave is drained") }
-		f.view.opts.Shutdown = func(why error) { t.Errorf("a server that may not leave is ended: %v", why) }
-		c := &Control{base: f.base, view: f.view}
+		f.view.drain = func() { t.Error("a server that may not leave is drained") }
+		f.view.shutdown = func(why error) { t.Errorf("a server that may not leave is ended: %v", why) }
+		c := f.newControl()
 		for want, other := range map[string]mesh.Member{
 			"this is the last server": member("h1", mesh.Failed),
 			"h2 has the only vote":    temporaryMember("spot", mesh.Alive),
@@ -31,10 +31,10 @@ func TestServerWithoutASuccessorStays(t *testing.T) {
 func TestServerWithoutAVoteMayLeave(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		var ended error
-		f.view.opts.Shutdown = func(why error) { ended = why }
+		f.view.shutdown = func(why error) { ended = why }
 		f.cluster.ID = "h2-3" // the only voter has a different ID
 		f.setOthers(member("h1", mesh.Alive))
-		c := &Control{base: f.base, view: f.view}
+		c := f.newControl()
 		must(t, errorOf(f.view.handleLocalLeave(t.Context(), api.Request{}, api.None{})))
 		if !errors.Is(ended, ErrLeaveRequested) || !c.IsLeaving() || c.IsNeededForMajority() {
 			t.Errorf("ended with %v, leaving %v, needed %v", ended, c.IsLeaving(), c.IsNeededForMajority())
@@ -48,8 +48,8 @@ func TestLeaveOutlastsItsRequest(t *testing.T) {
 		f.setOthers(member("h1", mesh.Alive))
 		f.cluster.ID = "h2-3" // the only voter has a different ID
 		ended := make(chan error, 1)
-		f.view.opts.Drain = func() { time.Sleep(70 * time.Second) } // as for browsers; the clock is synctest's
-		f.view.opts.Shutdown = func(why error) { ended <- why }
+		f.view.drain = func() { time.Sleep(70 * time.Second) } // as for browsers; the clock is synctest's
+		f.view.shutdown = func(why error) { ended <- why }
 		err := errorOf(api.Ask(t.Context(), f.serve(f.view.routes()), api.OpLeave, api.None{}))
 		why := <-ended
 		if err != nil || !errors.Is(why, ErrLeft) {
@@ -86,8 +86,8 @@ func TestLeavingServerKeepsItsDataWhileItHasAVote(t *testing.T) {
 			var steps []string
 			// Start as a non-voter so that the leave is accepted; the drain then switches to the ID under test.
 			f.cluster.ID = "h2-3"
-			f.view.opts.Drain = func() { steps, f.cluster.ID = append(steps, "drain"), tt.id }
-			f.view.opts.Shutdown = func(why error) { steps = append(steps, fmt.Sprint("end: ", why)) }
+			f.view.drain = func() { steps, f.cluster.ID = append(steps, "drain"), tt.id }
+			f.view.shutdown = func(why error) { steps = append(steps, fmt.Sprint("end: ", why)) }
 			begun := time.Now()
 			must(t, errorOf(f.view.handleLeave(t.Context(), api.Request{}, api.None{})))
 			equal(t, "steps", steps, []string{"drain", fmt.Sprint("end: ", tt.why)})
@@ -98,7 +98,7 @@ func TestLeavingServerKeepsItsDataWhileItHasAVote(t *testing.T) {
 
 func TestRecoveryIsRefusedWithAQuorum(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		c := &recoveryController{base: f.base}
+		c := f.newRecovery()
 		_, err := c.handleRecover(t.Context(), api.Request{}, api.RecoverRequest{})
 		wantError(t, err, api.CodeConflict, "a quorum, with h2 as the leader")
 		got, err := c.handleRecoveryStatus(t.Context(), api.Request{}, api.None{})

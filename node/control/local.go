@@ -7,9 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/node/cluster"
 	"meshnode/node/cluster/advertise"
+	"meshnode/node/cluster/join"
 	"meshnode/node/control/audit"
 	"meshnode/node/copies/hourly"
+	"meshnode/node/databases"
 	"meshnode/node/host/load"
 	"meshnode/node/host/reboot"
 	"meshnode/node/portable/api"
@@ -24,9 +27,29 @@ import (
 )
 
 type localController struct {
-	base
-	copier *hourly.Copier
-	trail  *audit.Trail
+	cluster   *cluster.View
+	keys      *join.Keyring
+	joiner    *join.Joiner
+	plane     *dataplane.Plane
+	sup       *supervisor.Supervisor
+	workers   *workers.Workers
+	databases *databases.Manager
+	insights  *Insights
+	sampler   *load.Sampler
+	copier    *hourly.Copier
+	trail     *audit.Trail
+
+	dataDir   string
+	appBind   string
+	zone      string
+	tags      map[string]string
+	cores     int
+	noWorkers bool
+
+	addresses    func() []api.LocalAddress
+	visitors     func() api.Visitors
+	certWarnings func() []api.Warning
+	dnsWarnings  func() []api.Warning
 }
 
 // buildStatus returns the status of this node and of the apps in scope. A slot is a worker's numbered place within its app. Deliveries
@@ -35,7 +58,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	allSlots := dataplane.Slots(c.sup, scope)
 	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.memberStatus(), Progress: make(map[string]api.NodeProgress),
 		Clients: make(map[string]api.ClientCounts), Deliveries: make(map[string]api.Delivery), Answers: c.plane.RolloutResponses(),
-		Server: c.raftState()}
+		Server: raftState(c.cluster)}
 	byApp := make(map[string][]supervisor.Status)
 	for _, s := range allSlots {
 		byApp[s.App] = append(byApp[s.App], s)
@@ -43,7 +66,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	}
 	state := c.cluster.State()
 	for name, app := range scope.Select(state) {
-		if files := c.opts.Workers.Files.State(app); files != nil {
+		if files := c.workers.Files.State(app); files != nil {
 			out.Deliveries[name] = *files
 		}
 		rolledBack := isRolledBack(app)
@@ -55,7 +78,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 		if !app.Stopped || len(byApp[name]) > 0 {
 			continue
 		}
-		for i := range c.opts.Workers.AssignedCount(app) {
+		for i := range c.workers.AssignedCount(app) {
 			out.Workers = append(out.Workers,
 				c.workerStatus(supervisor.Status{App: name, Slot: i, State: supervisor.StateStopped, Release: app.Release}))
 		}
@@ -65,7 +88,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 			out.Progress[name] = c.releaseProgress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
-	sharedFolders := sync.OnceValue(c.opts.Workers.Data.SharedFolders)
+	sharedFolders := sync.OnceValue(c.workers.Data.SharedFolders)
 	for _, name := range scope.Apps {
 		if !state.Apps.Has(name) && slices.Contains(sharedFolders(), foldername.Of(name)) {
 			out.SharedFolders = append(out.SharedFolders, name)
@@ -75,10 +98,10 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 		out.Member.SharedFolders = sharedFolders()
 	}
 	if scope.Data {
-		out.Data = c.opts.Workers.Data.WrittenPaths()
+		out.Data = c.workers.Data.WrittenPaths()
 	}
 	out.Observed = c.observeWorkers(scope, allSlots) // after the scan
-	out.Addresses, out.OwnData = c.opts.Addresses(), c.listOwnData(scope)
+	out.Addresses, out.OwnData = c.addresses(), c.listOwnData(scope)
 	out.Replica, out.Restarting = c.databases.ReportReplica(), c.databases.ListRestarting()
 	out.RedisReplicas = c.databases.ReportRedisReplicas()
 	if !scope.Brief {
@@ -88,32 +111,32 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 }
 
 func (c *localController) addDetails(out *api.LocalStatus, scope api.Scope, byApp map[string][]supervisor.Status) {
-	out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps),
+	out.Exits = slices.DeleteFunc(c.insights.exits.list(c.cluster.Node, c.cluster.State().Apps),
 		func(exit api.Exit) bool { return !scope.Has(exit.App) })
 	out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 	out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
-	out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
+	out.Member.Free = measureFreeResources(c.dataDir)
 	out.Member.NeedsReboot = reboot.FindReason("/")
 	out.Warnings, out.Unreachable = c.collectWarnings(*out, scope), c.plane.ListUnreachable(scope)
-	out.Traffic, out.FirstSeen = c.opts.Insights.Monitor.Traffic(scope), c.opts.Insights.Watcher.FirstSeen()
-	out.Usage, out.Stopped = c.opts.Insights.Monitor.Usage(), c.opts.Insights.Events.ListStopped()
+	out.Traffic, out.FirstSeen = c.insights.Monitor.Traffic(scope), c.insights.Watcher.FirstSeen()
+	out.Usage, out.Stopped = c.insights.Monitor.Usage(), c.insights.Events.ListStopped()
 }
 
 func (c *localController) memberStatus() api.MemberStatus {
 	st := c.plane.Proxy.Stats()
-	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.opts.Joiner.Addr, Status: "alive", Zone: c.opts.Settings.Zone,
-		Tags: c.opts.Settings.Tags, Cores: c.opts.Cores,
-		Load: c.opts.Sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn,
+	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.joiner.Addr, Status: "alive", Zone: c.zone,
+		Tags: c.tags, Cores: c.cores,
+		Load: c.sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn,
 		ForwardedOut: st.ForwardedOut,
-		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.opts.Joiner.Started).Seconds(),
-		Standing: api.Standing{NoWorkers: c.opts.Settings.NoWorkers}}
-	m.Isolates = c.opts.Workers.Data.IsolatesAll()
-	m.Temporary, m.Visitors = c.cluster.IsTemporary(), c.opts.Visitors()
+		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.joiner.Started).Seconds(),
+		Standing: api.Standing{NoWorkers: c.noWorkers}}
+	m.Isolates = c.workers.Data.IsolatesAll()
+	m.Temporary, m.Visitors = c.cluster.IsTemporary(), c.visitors()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true
 	}
 	if c.keys != nil {
-		m.Trusted = &api.Trusted{Since: c.opts.Joiner.Created, By: spec.TrustedByKey}
+		m.Trusted = &api.Trusted{Since: c.joiner.Created, By: spec.TrustedByKey}
 	}
 	return m
 }
@@ -135,7 +158,7 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	if s.Runs() {
 		var u load.Usage
 		if !c.cluster.State().Apps.Get(s.App).HasPlaceholder() {
-			u = c.opts.Sampler.Process(s.ServingPID)
+			u = c.sampler.Process(s.ServingPID)
 		}
 		w.CPU, w.Memory, w.Uptime = u.CPU, u.Memory, time.Since(s.StartedAt).Seconds()
 		w.Load = min(u.CPU/100, 1)
@@ -148,7 +171,7 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	}
 	w.Finishing = len(s.Finishing)
 	for _, old := range s.Finishing {
-		w.Memory += c.opts.Sampler.Process(old.PID).Memory
+		w.Memory += c.sampler.Process(old.PID).Memory
 		w.Connections += c.plane.Balancer.Picker(s.App).Open(old.ID)
 	}
 	return w
@@ -158,16 +181,16 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 func (c *localController) releaseProgress(app spec.App, slots []supervisor.Status) api.NodeProgress {
 	want := 0
 	if !app.Stopped {
-		want = c.opts.Workers.AssignedCount(app)
+		want = c.workers.AssignedCount(app)
 	}
-	if app.Created != 0 && c.opts.Workers.RunsDeletedApp(app) {
+	if app.Created != 0 && c.workers.RunsDeletedApp(app) {
 		return api.NodeProgress{Node: c.cluster.Node, Release: app.Release, State: api.StateWorking, Want: want}
 	}
 	p := slotProgress(app, slots, want)
 	if p.Error != "" {
-		p.Error = c.opts.Insights.redactSecrets(app, p.Error)
+		p.Error = c.insights.redactSecrets(app, p.Error)
 		for i, line := range p.Tail {
-			p.Tail[i] = c.opts.Insights.redactSecrets(app, line)
+			p.Tail[i] = c.insights.redactSecrets(app, line)
 		}
 	}
 	if p.Node = c.cluster.Node; app.Step.State == spec.Failed && want > 0 {
@@ -185,14 +208,14 @@ func (c *localController) releaseProgress(app spec.App, slots []supervisor.Statu
 	if reason := c.canaryFailure(app, slots); reason != "" {
 		p.State, p.Error = api.StateFailed, reason
 	}
-	switch files := c.opts.Workers.Files.State(app); {
+	switch files := c.workers.Files.State(app); {
 	case files == nil:
 	case files.Error != "" && p.State == api.StateWorking:
 		p.State, p.Error = api.StateFailed, files.Error
 	case want == 0 && p.State == api.StateDone: // no workers here, but the files have yet to arrive
 		p.State = api.StateWorking
 	}
-	lost := c.opts.Workers.FindAwaitedData(app)
+	lost := c.workers.FindAwaitedData(app)
 	if lost.Node != "" && p.State == api.StateWorking && want > 0 {
 		w := findings.AppAwaitsFiles.New(findings.App(app.Name), lost)
 		p.State, p.Error, p.AwaitsData = api.StateFailed, "it does not start without "+lost.String()+"; "+w.Remedy, true
@@ -213,7 +236,7 @@ func (c *localController) canaryFailure(app spec.App, slots []supervisor.Status)
 			return s.Busy.Ill
 		}
 	}
-	for _, exit := range c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
+	for _, exit := range c.insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
 		if exit.App == app.Name && exit.Release == app.Release && exit.Failed {
 			return exit.Reason
 		}

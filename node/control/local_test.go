@@ -72,7 +72,7 @@ func TestUncaughtWarning(t *testing.T) {
 
 func TestCanaryFailsOnOneBadWorker(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		self, app := &localController{base: f.base}, spec.App{Name: "web", Standing: spec.Standing{Release: 2}}
+		self, app := f.newLocal(), spec.App{Name: "web", Standing: spec.Standing{Release: 2}}
 		slots := []supervisor.Status{{Release: 1, Busy: supervisor.Busy{Ill: "old"}}, {Release: 2, Busy: supervisor.Busy{Ill: "new"}}}
 		equal(t, "ordinary release", self.canaryFailure(app, slots), "")
 		app.Rollout.Hold = 1
@@ -86,7 +86,7 @@ func TestLocalWorker(t *testing.T) {
 		app := newApp("web", "one")
 		app.Process.Fork = true
 		f.put(app, false)
-		got := (&localController{base: f.base}).workerStatus(supervisor.Status{App: "web", Slot: 3, State: supervisor.StateStopped,
+		got := f.newLocal().workerStatus(supervisor.Status{App: "web", Slot: 3, State: supervisor.StateStopped,
 			Mode: supervisor.ModeCluster, Release: 2, Restarts: 5, Busy: supervisor.Busy{Standby: "replica"}})
 		equal(t, "worker", got,
 			api.WorkerStatus{App: "web", Worker: "3", Node: "h2", Status: "stopped", Mode: "fork", Release: 2, Restarts: 5})

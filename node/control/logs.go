@@ -7,8 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/node/cluster"
+	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
+	"meshnode/node/traffic/dataplane"
+	"meshnode/node/workers/supervisor"
 )
 
 // Times of following a log over the cluster.
@@ -22,7 +27,13 @@ const (
 const sourceLines = 256
 
 // output is what workers print, and what is done to them without a change of the configuration.
-type output struct{ base }
+type output struct {
+	cluster *cluster.View
+	keys    *join.Keyring
+	plane   *dataplane.Plane
+	sup     *supervisor.Supervisor
+	log     hclog.Logger
+}
 
 func (c *output) routes() []api.Route {
 	return []api.Route{api.OpLogs.Handle(c.logs), api.OpSendOrder.Handle(c.tend)}
@@ -31,7 +42,7 @@ func (c *output) routes() []api.Route {
 // logs reads the output of workers over the whole cluster: first the past of all nodes in time order, then what comes, nearly so.
 func (c *output) logs(ctx context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
 	for _, app := range q.Apps {
-		if err := c.checkAppExists(app); err != nil {
+		if err := checkAppExists(c.cluster.State(), app); err != nil {
 			return err
 		}
 	}
@@ -285,7 +296,7 @@ type source func(ctx context.Context, q api.LogQuery, emit func(api.LogLine) err
 
 // tend carries out an order on every node.
 func (c *output) tend(ctx context.Context, r api.Request, o api.Order) ([]api.OrderAnswer, error) {
-	if err := c.checkAppExists(o.App); err != nil {
+	if err := checkAppExists(c.cluster.State(), o.App); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTime)

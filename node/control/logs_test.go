@@ -17,7 +17,7 @@ import (
 // newTestTail returns a log merger for the servers a and b, which the test feeds, and the lines that it emits.
 func newTestTail(q api.LogQuery) (*tailing, *[]string) {
 	var got []string
-	return &tailing{c: &output{base{cluster: &cluster.View{Node: "h2"}}}, q: q, in: make(chan arrival, sourceLines),
+	return &tailing{c: &output{cluster: &cluster.View{Node: "h2"}}, q: q, in: make(chan arrival, sourceLines),
 		from: map[string]bool{"a": true, "b": true}, named: map[string]bool{}, previewed: map[string]bool{}, dropped: map[string]uint64{},
 		emit: func(l api.LogLine) error {
 			got = append(got, l.Node+"/"+l.Kind+"/"+l.Text)

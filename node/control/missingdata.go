@@ -5,32 +5,34 @@ import (
 	"fmt"
 	"slices"
 
+	"meshnode/node/cluster"
 	"meshnode/node/portable/api"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
-func (c base) setDataPaths(ctx context.Context, project, key string, paths []string) error {
+func setDataPaths(ctx context.Context, view *cluster.View, project, key string, paths []string) error {
 	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
 	paths = paths[:min(len(paths), spec.MaxShared)]
-	_, err := c.cluster.Propose(ctx, fsm.Command{Hold: &fsm.SetDataPaths{Project: project, Node: key, Paths: paths}})
+	_, err := view.Propose(ctx, fsm.Command{Hold: &fsm.SetDataPaths{Project: project, Node: key, Paths: paths}})
 	return err
 }
 
 // recordVanished moves the files that this server has lost to a record of their own.
 func (c *appController) recordVanished(ctx context.Context) {
 	for project, servers := range c.cluster.State().Data {
-		lost := c.opts.Workers.Data.FindVanished(project)
+		lost := c.workers.Data.FindVanished(project)
 		if len(lost.Paths) == 0 || c.cluster.CatchUp(ctx) != nil ||
 			!slices.Equal(servers[lost.Node], c.cluster.State().Data[project][lost.Node]) {
 			continue
 		}
-		err := c.setDataPaths(ctx, project, lost.Key(), slices.Concat(servers[lost.Key()], lost.Paths))
+		err := setDataPaths(ctx, c.cluster, project, lost.Key(), slices.Concat(servers[lost.Key()], lost.Paths))
 		if err == nil {
-			err = c.setDataPaths(ctx, project, lost.Node, slices.DeleteFunc(slices.Clone(servers[lost.Node]), func(path string) bool {
+			rest := slices.DeleteFunc(slices.Clone(servers[lost.Node]), func(path string) bool {
 				return slices.Contains(lost.Paths, path)
-			}))
+			})
+			err = setDataPaths(ctx, c.cluster, project, lost.Node, rest)
 		}
 		if err != nil {
 			c.log.Debug("cannot record yet that this server has lost files", "err", err)
@@ -46,7 +48,7 @@ func (c *recoveryController) handleForgetData(ctx context.Context, _ api.Request
 		if lost.Key() == in.Key() {
 			isResolved := func(path string) bool { return slices.Contains(in.Paths, path) }
 			rest := slices.DeleteFunc(appdata.SelectValuable(lost.Paths), isResolved)
-			return api.None{}, c.setDataPaths(ctx, in.Project, in.Key(), rest)
+			return api.None{}, setDataPaths(ctx, c.cluster, in.Project, in.Key(), rest)
 		}
 	}
 	return api.None{}, nil

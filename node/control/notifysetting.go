@@ -25,6 +25,6 @@ func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64
 	if value != "" {
 		secret.Text = c.keys.SealShared(spec.NotifySecret, value)
 	}
-	defer c.opts.Insights.Events.Alert()
+	defer c.insights.Events.Alert()
 	return c.cluster.Propose(ctx, fsm.Command{Secret: &secret})
 }

@@ -34,11 +34,11 @@ func (c *localController) observeWorkers(scope api.Scope, slots []supervisor.Sta
 	}
 	for name, seen := range all {
 		app := state.Apps.Get(name)
-		paths := c.opts.Workers.Data.OwnData()[app.Bundle.Project]
+		paths := c.workers.Data.OwnData()[app.Bundle.Project]
 		if seen.DataFolder != "" {
 			paths = append(slices.Clone(paths), seen.DataFolder)
 		}
-		seen.Files = c.opts.Workers.Data.ClassifyData(app, paths)
+		seen.Files = c.workers.Data.ClassifyData(app, paths)
 		all[name] = seen
 	}
 	return all
@@ -78,7 +78,7 @@ func (c *localController) inspectWorker(app spec.App, worker supervisor.Status) 
 		seen.WarnsOfSessions = seen.WarnsOfSessions || query.Grep.MatchString(line.Text)
 		return nil
 	})
-	seen.DataFolder, seen.NamedData = c.opts.Workers.Data.FindEmptyDataFolder(app), appdata.FindNamedData(app)
+	seen.DataFolder, seen.NamedData = c.workers.Data.FindEmptyDataFolder(app), appdata.FindNamedData(app)
 	return seen
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/feature"
@@ -15,7 +16,10 @@ import (
 )
 
 // accessController handles the certificates of operators.
-type accessController struct{ base }
+type accessController struct {
+	cluster *cluster.View
+	keys    *join.Keyring
+}
 
 func (c *accessController) routes() []api.Route {
 	return []api.Route{api.OpWhoAmI.Handle(c.handleWhoAmI),

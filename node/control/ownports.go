@@ -7,7 +7,7 @@ import (
 )
 
 // adviseOnOwnPort reports a site's port that is open by default. It is no finding of status, which would alarm after an upgrade.
-func (c base) adviseOnOwnPort(app spec.App) []api.Warning {
+func (c *overview) adviseOnOwnPort(app spec.App) []api.Warning {
 	state := c.cluster.State()
 	if app.Protection().OutsideClient != "" && state.HasUndecidedPort(app) { // ListUnconverted has more to say
 		return nil
@@ -15,7 +15,7 @@ func (c base) adviseOnOwnPort(app spec.App) []api.Warning {
 	if app.Web.OwnPortOpen && len(app.Borrowed) > 0 && !app.IsStaged() {
 		return []api.Warning{findings.OwnPortTaken.New(findings.App(app.Name), app.Borrowed[0])}
 	}
-	what := state.ApplyOwnPorts(app).DescribeOpenPort(c.opts.Settings.AppBind, state.Setting(spec.SettingHTTPPort))
+	what := state.ApplyOwnPorts(app).DescribeOpenPort(c.appBind, state.Setting(spec.SettingHTTPPort))
 	if what == "" {
 		return nil
 	}

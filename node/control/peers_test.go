@@ -18,7 +18,7 @@ import (
 )
 
 // withPeer returns a server without a configuration. Its only peer, h1, serves these routes on loopback.
-func withPeer(t *testing.T, routes ...api.Route) base {
+func withPeer(t *testing.T, routes ...api.Route) *cluster.View {
 	t.Helper()
 	key, err := peerport.NewKey()
 	must(t, err)
@@ -40,13 +40,13 @@ func withPeer(t *testing.T, routes ...api.Route) base {
 		_, _ = view.Close(), server.Close()
 		serving.Wait()
 	})
-	return base{cluster: view}
+	return view
 }
 
 // A new server may have the address of a lost one.
 func TestOnlyTheServerItselfCountsAsAnswering(t *testing.T) {
 	state := &api.ServerState{ID: "h1-2", LastIndex: 7}
-	c := &recoveryController{base: withPeer(t,
+	c := &recoveryController{cluster: withPeer(t,
 		api.OpLocalStatus.Handle(func(context.Context, api.Request, api.Scope) (api.LocalStatus, error) {
 			return api.LocalStatus{Server: state}, nil
 		}))}
@@ -62,7 +62,7 @@ func TestBackupTakesAPeersSharedPathsWholeOrNotAtAll(t *testing.T) {
 	w := backup.NewWriter(&part)
 	must(t, errors.Join(w.AddBytes(backup.SharedName("h1", "shop")+"/a", []byte("its data")), w.Close()))
 	var sent atomic.Int64
-	c := &recoveryController{base: withPeer(t,
+	c := &recoveryController{cluster: withPeer(t,
 		api.OpLocalBackup.Handle(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
 			return errorOf(out.Write(part.Bytes()[:sent.Load()]))
 		}))}
@@ -80,7 +80,7 @@ func TestBackupTakesAPeersSharedPathsWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestSharedPathsAreRestoredOnTheNamedServer(t *testing.T) {
-	c := &recoveryController{base: withPeer(t,
+	c := &recoveryController{cluster: withPeer(t,
 		api.OpLocalRestoreShared.Handle(func(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
 			got, err := io.ReadAll(in)
 			return errors.Join(err, errorOf(io.WriteString(out, "kept "+string(got))))
@@ -97,7 +97,7 @@ func TestSharedPathsAreRestoredOnTheNamedServer(t *testing.T) {
 }
 
 func TestLeaveIsPassedOnToTheNamedServer(t *testing.T) {
-	c := &overview{base: withPeer(t, api.OpLocalLeave.Handle(func(context.Context, api.Request, api.None) (api.None, error) {
+	c := &overview{cluster: withPeer(t, api.OpLocalLeave.Handle(func(context.Context, api.Request, api.None) (api.None, error) {
 		return api.None{}, api.Errorf(api.CodeInvalid, "", "h1 has the only vote")
 	}))}
 	client := fixture{t: t}.serve([]api.Route{api.OpLeaveMember.Handle(c.handleLeaveMember)})

@@ -53,7 +53,7 @@ func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) a
 	origins := make(map[string]string)
 	return api.ListProjects(state, func(b spec.Bundle) string {
 		if _, known := origins[b.Name]; !known && !b.IsZero() {
-			origins[b.Name] = c.opts.Workers.Files.FetchRoot(ctx, b).From
+			origins[b.Name] = c.workers.Files.FetchRoot(ctx, b).From
 		}
 		return origins[b.Name]
 	})
@@ -66,7 +66,7 @@ func (c *appController) resolveProject(ctx context.Context, in api.DeployRequest
 	}
 	o := deployment.Owner{Project: guessProject(in, state, reports)}
 	if i := slices.IndexFunc(in.Apps, func(app spec.App) bool { return !app.Bundle.IsZero() }); i >= 0 {
-		o.Origins = o.Origins.With(c.opts.Workers.Files.FetchRoot(ctx, in.Apps[i].Bundle).From)
+		o.Origins = o.Origins.With(c.workers.Files.FetchRoot(ctx, in.Apps[i].Bundle).From)
 	}
 	return o
 }
@@ -99,7 +99,7 @@ func guessProject(in api.DeployRequest, state *spec.Cluster, reports map[string]
 }
 
 // recordSource stores a project's source (the repository or folder that identifies it), if the source has changed.
-func (c base) recordSource(ctx context.Context, project string, source *spec.Source) error {
+func (c *appController) recordSource(ctx context.Context, project string, source *spec.Source) error {
 	if source == nil || project == "" || c.cluster.State().HasPreview(project) { // a source would outlast the preview
 		return nil
 	}
@@ -116,7 +116,7 @@ func (c *appController) preserveSource(ctx context.Context, app spec.App) {
 		len(app.WithFoundData(c.cluster.State().Data).Bundle.SharedPaths) == 0 {
 		return
 	}
-	source := spec.Source{Origins: spec.Origins{}.With(c.opts.Workers.Files.FetchRoot(ctx, app.Bundle).From), Stage: app.Stage()}
+	source := spec.Source{Origins: spec.Origins{}.With(c.workers.Files.FetchRoot(ctx, app.Bundle).From), Stage: app.Stage()}
 	if len(c.cluster.State().AppsOf(app.ProjectName())) == 1 || app.Name == app.ProjectName() {
 		_ = c.recordSource(ctx, app.ProjectName(), &source) // on failure, the next deploy prompts
 	}

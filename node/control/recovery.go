@@ -48,7 +48,7 @@ func (c *recoveryController) askServers(ctx context.Context) []asked {
 			}
 		}
 		if s.ID == c.cluster.ID {
-			a.answers, a.state = true, c.raftState()
+			a.answers, a.state = true, raftState(c.cluster)
 			continue
 		}
 		slices.Sort(addrs)

@@ -51,7 +51,7 @@ func (c *localController) refusedWarnings(status api.LocalStatus, scope api.Scop
 			out = append(out, findings.RefusedReleaseServes.New(findings.App(name, c.cluster.Node), p.Release, app.Release, p.Error))
 		}
 		// Only an app that runs in place (no deployed bundle) shares its folder with the refused release.
-		if !app.Bundle.IsZero() || c.opts.Workers.AssignedCount(app) == 0 || !refused.App.SameProcess(app) && !hasCommandFileChanged(app) {
+		if !app.Bundle.IsZero() || c.workers.AssignedCount(app) == 0 || !refused.App.SameProcess(app) && !hasCommandFileChanged(app) {
 			continue
 		}
 		kind := findings.RefusedFilesWait

@@ -20,7 +20,7 @@ func (c *appController) releases(ctx context.Context, req api.Request, _ api.Non
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(name)
 	if !ok {
-		return nil, c.appNotFoundError(name)
+		return nil, appNotFoundError(c.cluster.State(), name)
 	}
 	list := append(slices.Clone(state.History[name]), spec.Past{App: app})
 	slices.SortFunc(list, func(x, y spec.Past) int { return cmp.Compare(x.App.Release, y.App.Release) })
@@ -125,7 +125,7 @@ func (c *appController) goBack(ctx context.Context, name string, in api.Rollback
 	case locked && (release == 0 || release == app.Rollout.Stable):
 		return c.cancelOrPromote(ctx, open, fsm.Cancel, name)
 	case !ok:
-		return api.Change{}, c.appNotFoundError(name)
+		return api.Change{}, appNotFoundError(c.cluster.State(), name)
 	case release == 0 && isAlreadyRolledBack(state, app) && len(state.AppsOf(app.ProjectName())) > 1:
 		return api.Change{App: name, Index: app.Modified, Release: app.Release}, nil
 	case app.Rollout.Open() && (release == 0 || release == app.Rollout.Stable):
@@ -152,7 +152,7 @@ func (c *appController) goBack(ctx context.Context, name string, in api.Rollback
 			"%s has no release %d, or it is not kept any more", name, release)
 	}
 	if !past.App.Bundle.IsZero() {
-		if err := c.opts.Workers.Files.CheckAvailable(ctx, past.App.Bundle); err != nil {
+		if err := c.workers.Files.CheckAvailable(ctx, past.App.Bundle); err != nil {
 			return api.Change{}, err
 		}
 	}
@@ -176,7 +176,7 @@ func (c *appController) restoreRelease(ctx context.Context, past spec.App, withO
 	}
 	changed, err := c.updateApp(ctx, past.Name, func(a *spec.App) (_ bool, err error) {
 		*a, err = restore(*a)
-		return true, cmp.Or(err, c.checkCredentials(ctx, *a, false, true))
+		return true, cmp.Or(err, c.credentials.checkCredentials(ctx, *a, false, true))
 	})
 	if err != nil {
 		return changed, err
@@ -229,7 +229,7 @@ func (c *appController) promote(ctx context.Context, r api.Request, _ api.None) 
 	case locked && open.Hold > 0:
 		return c.cancelOrPromote(ctx, open, fsm.Promote, r.App)
 	case !ok:
-		return api.Change{}, c.appNotFoundError(r.App)
+		return api.Change{}, appNotFoundError(c.cluster.State(), r.App)
 	case app.Rollout.Hold == 0 && state.Projects[app.ProjectName()].Promoted && len(state.AppsOf(app.ProjectName())) > 1:
 		return api.Change{App: app.Name, Index: app.Modified, Release: app.Release}, nil // with another app of its project
 	case app.Rollout.Hold == 0:

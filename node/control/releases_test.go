@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -13,7 +15,7 @@ import (
 // After a refused release the previous one already runs, so "reload || rollback" must not go back further.
 func TestRollbackAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &appController{base: newSoloBase(t)}
+		c := &appController{cluster: newSoloView(t), log: hclog.NewNullLogger()}
 		put := func(command string) {
 			t.Helper()
 			app := spec.App{Name: "web", Command: []string{command}, Dir: "/"}.WithDefaults()

@@ -9,9 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/node/cluster"
+	"meshnode/node/cluster/join"
 	"meshnode/node/copies/hourly"
 	"meshnode/node/portable/api"
+	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/supervisor/keeper"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -19,7 +25,14 @@ import (
 
 // recoveryController handles snapshots, backups and recovery from a lost quorum.
 type recoveryController struct {
-	base
+	cluster *cluster.View
+	keys    *join.Keyring
+	files   *delivery.Delivery
+	data    *appdata.Store
+	keeper  *keeper.Client
+	raftDir string
+	log     hclog.Logger
+
 	copier     *hourly.Copier
 	restarting atomic.Bool   // this process is being replaced for a recovery
 	wake       chan struct{} // wakes watchRecovery
@@ -79,14 +92,14 @@ func (c *recoveryController) handleRecover(ctx context.Context, _ api.Request, q
 	if q.DryRun {
 		return out, nil
 	}
-	if err := store.AskRecovery(c.opts.Folder.Path("raft"), r); err != nil {
+	if err := store.AskRecovery(c.raftDir, r); err != nil {
 		return api.Recovery{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	c.log.Warn("recovering from a lost majority: removing the lost servers as requested", "count", len(r.Lost))
 	// The /proc link to this binary stays valid for as long as this process runs.
-	if err := c.opts.Keeper.Upgrade(fmt.Sprintf("/proc/%d/exe", os.Getpid())); err != nil {
+	if err := c.keeper.Upgrade(fmt.Sprintf("/proc/%d/exe", os.Getpid())); err != nil {
 		return api.Recovery{}, errors.Join(refuse("nothing was changed, try again", "cannot start anew: %v", err),
-			store.CancelRecovery(c.opts.Folder.Path("raft")))
+			store.CancelRecovery(c.raftDir))
 	}
 	c.restarting.Store(true)
 	select {
@@ -109,14 +122,14 @@ func (c *recoveryController) watchRecovery(ctx context.Context) {
 			return
 		case <-c.wake:
 		}
-		for outcome, err := c.opts.Keeper.Outcome(); err != nil || outcome.Running; outcome, err = c.opts.Keeper.Outcome() {
+		for outcome, err := c.keeper.Outcome(); err != nil || outcome.Running; outcome, err = c.keeper.Outcome() {
 			select {
 			case <-ctx.Done():
 				return
 			case <-t.C:
 			}
 		}
-		if err := store.CancelRecovery(c.opts.Folder.Path("raft")); err != nil {
+		if err := store.CancelRecovery(c.raftDir); err != nil {
 			c.log.Error("cannot cancel the recovery; it will run at the next start", "err", err)
 		}
 	}
@@ -124,7 +137,7 @@ func (c *recoveryController) watchRecovery(ctx context.Context) {
 
 func (c *recoveryController) handleRecoveryStatus(context.Context, api.Request, api.None) (api.Recovery, error) {
 	if c.restarting.Load() { // the next process performs the recovery
-		outcome, err := c.opts.Keeper.Outcome()
+		outcome, err := c.keeper.Outcome()
 		return api.Recovery{Running: outcome.Error == "", Error: outcome.Error}, err
 	}
 	r, recoverErr := c.cluster.Store.Recovered()

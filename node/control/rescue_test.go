@@ -16,8 +16,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// newSoloBase returns the handler dependencies of a single server with only a store. Call it inside a synctest bubble.
-func newSoloBase(t *testing.T) base {
+// newSoloView returns the view of a single server with only a store. Call it inside a synctest bubble.
+func newSoloView(t *testing.T) *cluster.View {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "h2-2")
 	if err != nil {
@@ -28,12 +28,12 @@ func newSoloBase(t *testing.T) base {
 			t.Error(err)
 		}
 	})
-	return base{cluster: &cluster.View{Node: "h2", ID: "h2-2", Store: st}, log: hclog.NewNullLogger()}
+	return &cluster.View{Node: "h2", ID: "h2-2", Store: st}
 }
 
 func TestSnapshotOfANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &recoveryController{base: newSoloBase(t)}
+		c := &recoveryController{cluster: newSoloView(t), log: hclog.NewNullLogger()}
 		before := c.cluster.State()
 		s, err := c.handleSnapshot(t.Context(), api.Request{}, api.None{})
 		if err != nil || !s.Current || s.Cluster != clustertest.ClusterID || s.Index <= before.Index {
@@ -49,7 +49,7 @@ func TestSnapshotOfANode(t *testing.T) {
 // The warning about a secret that cannot be decrypted names the app and variable, but omits the ciphertext.
 func TestSecretThatCannotBeOpened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &localController{base: newSoloBase(t)}
+		c := &localController{cluster: newSoloView(t)}
 		keys := func() *join.Keyring {
 			k, err := peerport.NewKey()
 			if err != nil {

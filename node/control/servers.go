@@ -79,7 +79,7 @@ func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.
 			continue
 		}
 		var err error
-		if values[key], err = c.opts.SplitSetting(ctx, key, value); err != nil {
+		if values[key], err = c.splitSetting(ctx, key, value); err != nil {
 			return api.Change{}, err
 		}
 	}

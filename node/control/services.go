@@ -18,10 +18,10 @@ func (c *localController) exposureWarnings(scope api.Scope) []api.Warning {
 	scan := c.sup.NewPortScan()
 	for name, app := range scope.Select(c.cluster.State()) {
 		app = c.cluster.State().ApplyOwnPorts(app)
-		for _, e := range app.Exposures(c.opts.Settings.AppBind) {
+		for _, e := range app.Exposures(c.appBind) {
 			out = append(out, findings.ServiceExposed.New(findings.App(name), e.What, e.Remedy))
 		}
-		if what := app.DescribeBypass(c.opts.Settings.AppBind, c.cluster.State().Setting(spec.SettingHTTPPort), false); what != "" {
+		if what := app.DescribeBypass(c.appBind, c.cluster.State().Setting(spec.SettingHTTPPort), false); what != "" {
 			out = append(out, findings.OwnPortExposed.New(findings.About{App: name, Sites: true}, what))
 		}
 		if port := findExposedPort(scan, app); port != 0 {

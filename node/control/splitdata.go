@@ -104,5 +104,5 @@ func (c *localController) listOwnData(scope api.Scope) map[string][]string {
 	if scope.Brief && !scope.Data {
 		return nil
 	}
-	return c.opts.Workers.Data.OwnData()
+	return c.workers.Data.OwnData()
 }

@@ -24,7 +24,7 @@ func findOriginal(staged spec.App) string {
 
 // listProductionCredentials returns those of all apps and databases outside stages. It reads only the original project's files, or
 // those of all projects if the original is unknown.
-func (c base) listProductionCredentials(ctx context.Context, original string) ([]api.Credential, error) {
+func (c *credentialChecker) listProductionCredentials(ctx context.Context, original string) ([]api.Credential, error) {
 	found := c.listOwnCredentials(spec.App{Standing: spec.Standing{Project: original}}) // its databases may have no app yet
 	isKnown := len(c.cluster.State().AppsOf(original)) > 0
 	for _, app := range c.cluster.State().Apps.All() {
@@ -50,19 +50,19 @@ func (c *appController) handleMatchProduction(ctx context.Context, _ api.Request
 	if len(in.Credentials) == 0 {
 		return api.KeptAnswer{}, nil
 	}
-	production, err := c.listProductionCredentials(ctx, in.Original)
+	production, err := c.credentials.listProductionCredentials(ctx, in.Original)
 	return api.KeptAnswer{Names: secrets.FindCommon(in.Credentials, production)}, err
 }
 
 // matchProduction returns the names of those secret variables whose values production has.
-func (c base) matchProduction(ctx context.Context, original string, variables map[string]string) ([]string, error) {
+func (c *credentialChecker) matchProduction(ctx context.Context, original string, variables map[string]string) ([]string, error) {
 	production, err := c.listProductionCredentials(ctx, original)
 	own := secrets.ListCredentials(variables, slices.Collect(maps.Keys(variables)))
 	return secrets.FindCommon(own, production), err
 }
 
 // findUnshared returns the names under which a stage's app gets some of the credentials, unless the operator has shared them.
-func (c base) findUnshared(ctx context.Context, staged spec.App, production []api.Credential) ([]string, error) {
+func (c *credentialChecker) findUnshared(ctx context.Context, staged spec.App, production []api.Credential) ([]string, error) {
 	own, err := c.listCredentials(ctx, staged)
 	names := secrets.FindCommon(own, production)
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(staged.Saved().SharedEnv, name) }), err
@@ -70,7 +70,7 @@ func (c base) findUnshared(ctx context.Context, staged spec.App, production []ap
 
 // checkStage refuses an app of a stage that would get a credential of production. The credentials that tolerated has already pass, so
 // that an operator can replace them one by one.
-func (c base) checkStage(ctx context.Context, app, tolerated spec.App) error {
+func (c *credentialChecker) checkStage(ctx context.Context, app, tolerated spec.App) error {
 	production, err := c.listProductionCredentials(ctx, findOriginal(app))
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (c base) checkStage(ctx context.Context, app, tolerated spec.App) error {
 }
 
 // checkProduction refuses to give production a credential that one of its stages has, as when the stage was deployed first.
-func (c base) checkProduction(ctx context.Context, app spec.App) error {
+func (c *credentialChecker) checkProduction(ctx context.Context, app spec.App) error {
 	var stages []spec.App
 	for _, other := range c.cluster.State().Apps.All() {
 		if isCopyOf(other, app.ProjectName()) && !other.Stopped {
@@ -131,7 +131,7 @@ func (c base) checkProduction(ctx context.Context, app spec.App) error {
 }
 
 // checkCredentials keeps stages and production apart when an app changes. runs is true if the change runs the app as a step.
-func (c base) checkCredentials(ctx context.Context, app spec.App, runs, isRollback bool) error {
+func (c *credentialChecker) checkCredentials(ctx context.Context, app spec.App, runs, isRollback bool) error {
 	old := c.cluster.State().Apps.Get(app.Name)
 	switch {
 	case app.Stopped, app.IsFileServer(), isRollback && !app.IsStaged():
@@ -145,7 +145,7 @@ func (c base) checkCredentials(ctx context.Context, app spec.App, runs, isRollba
 }
 
 // checkDeploymentCredentials applies checkCredentials to each app that a deployment changes.
-func (c base) checkDeploymentCredentials(ctx context.Context, d spec.Deployment) error {
+func (c *credentialChecker) checkDeploymentCredentials(ctx context.Context, d spec.Deployment) error {
 	for _, item := range d.Items {
 		if item.Want == nil {
 			continue
@@ -161,13 +161,13 @@ func (c base) checkDeploymentCredentials(ctx context.Context, d spec.Deployment)
 
 // OpenBuildSecrets returns the secret variables for the build of an app, as NAME=value.
 func (c *Control) OpenBuildSecrets(ctx context.Context, app spec.App, checksStage bool) ([]string, error) {
-	app, _ = c.restoreSecrets(ctx, app, app.ProjectName())
+	app, _ = c.apps.restoreSecrets(ctx, app, app.ProjectName())
 	app, err := c.keys.SealSecrets(app, c.cluster.State().Apps.Get(app.Name)) // that fills in the stored ones
 	if err != nil {
 		return nil, err
 	}
 	if checksStage {
-		if err := c.checkStage(ctx, app, spec.App{}); err != nil {
+		if err := c.apps.credentials.checkStage(ctx, app, spec.App{}); err != nil {
 			return nil, err
 		}
 	}

@@ -8,22 +8,42 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/databases"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/health"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/findings"
 	"meshnode/node/traffic/address"
+	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store"
 	"meshnode/store/spec"
 )
 
 // overview is the cluster as operators see it: every living member is asked for its part.
 type overview struct {
-	base
+	cluster   *cluster.View
+	keys      *join.Keyring
+	plane     *dataplane.Plane
+	sup       *supervisor.Supervisor
+	files     *delivery.Delivery
+	databases *databases.Manager
+	insights  *Insights
+	log       hclog.Logger
+	appBind   string
+	started   time.Time // of this node
+
+	splitSetting func(ctx context.Context, key, value string) (string, error)
+	drain        func()
+	shutdown     func(cause error)
+
 	self    *localController
 	leaving atomic.Bool
 	records recordCache
@@ -33,7 +53,7 @@ func (c *overview) routes() []api.Route {
 	return []api.Route{
 		api.OpStatus.Handle(c.status), api.OpWorkers.Handle(c.workers), api.OpDescribe.Handle(c.describe),
 		api.OpExplain.Handle(c.handleExplain), api.OpTryWorker.Handle(c.handleTrial),
-		api.OpProgress.Handle(c.progress).Watchable(c.watchConfig),
+		api.OpProgress.Handle(c.progress).Watchable(watchConfig(c.cluster)),
 		api.OpApps.Handle(c.configured), api.OpSet.Handle(c.handleSetSettings), api.OpForceLeave.Handle(c.handleForceLeave),
 		api.OpLeave.Handle(c.handleLeave), api.OpLeaveMember.Handle(c.handleLeaveMember), api.OpIdentify.Handle(c.handleIdentify),
 	}
@@ -42,7 +62,7 @@ func (c *overview) routes() []api.Route {
 // gather asks all living members at once for what they know of themselves. A member that does not answer in time is missing.
 func (c *overview) gather(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
 	out := make(map[string]api.LocalStatus)
-	defer c.opts.Insights.Monitor.AddRoutes(ctx, out)
+	defer c.insights.Monitor.AddRoutes(ctx, out)
 	ctx, cancel := context.WithTimeout(ctx, c.cluster.PeerTimeout())
 	defer cancel()
 	said := make(map[string]time.Time) // when they said it, by the clock of this server
@@ -219,7 +239,7 @@ func memberWarning(m api.MemberStatus, answers, quorum, gaveUp bool) (w api.Warn
 // workers are those of an app on every node, or of all apps.
 func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuery) ([]api.WorkerStatus, error) {
 	app := q.App
-	if err := c.checkAppExists(app); err != nil {
+	if err := checkAppExists(c.cluster.State(), app); err != nil {
 		return nil, err
 	}
 	out := []api.WorkerStatus{}
@@ -247,7 +267,7 @@ func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuer
 // describe is everything about an app.
 func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api.Description, error) {
 	app := r.App
-	if err := c.checkAppExists(app); err != nil {
+	if err := checkAppExists(c.cluster.State(), app); err != nil {
 		return api.Description{}, err
 	}
 	d, scope := api.Description{App: c.cluster.State().Apps.Get(app)}, api.Only(app)
@@ -258,7 +278,7 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 	}
 	all := c.gather(ctx, scope)
 	d.Status = c.appStatus(app, c.gatherFacts(all), workersByApp(all)[app])
-	root := c.opts.Workers.Files.FetchRoot(ctx, d.App.Bundle)
+	root := c.files.FetchRoot(ctx, d.App.Bundle)
 	d.From, d.Start, d.BuildOn, d.Kind, d.HasOutput = root.From, root.Start, root.BuildOn, root.Kind, root.HasOutput
 	if past, ok := c.cluster.State().Past(app, d.App.Newest); ok && d.App.Newest > d.App.Release {
 		d.Refused = describeRefusal(past, d.App.Release)

@@ -25,7 +25,7 @@ func (c *overview) listUnseenServers() []store.Server {
 
 // unseenServerWarnings reports unseen servers as failed. A server is given up if "meshnode recover" has removed it.
 func (c *overview) unseenServerWarnings(quorum bool) (out []api.Warning) {
-	if time.Since(c.opts.Joiner.Started) < discoveryGracePeriod {
+	if time.Since(c.started) < discoveryGracePeriod {
 		return nil
 	}
 	for _, s := range c.listUnseenServers() {
@@ -39,7 +39,7 @@ func (c *overview) unseenServerWarnings(quorum bool) (out []api.Warning) {
 // removeUnseenServer asks the leader to remove s, because gossip cannot announce the departure of an unknown member.
 func (c *overview) removeUnseenServer(ctx context.Context, s store.Server) error {
 	select {
-	case <-time.After(time.Until(c.opts.Joiner.Started.Add(discoveryGracePeriod))): // s may still be starting
+	case <-time.After(time.Until(c.started.Add(discoveryGracePeriod))): // s may still be starting
 	case <-ctx.Done():
 		return ctx.Err()
 	}

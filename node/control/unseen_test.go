@@ -19,7 +19,7 @@ func TestServerThatGossipHasNotMet(t *testing.T) {
 
 		f.cluster.ID = "h1-2" // the configuration's only server becomes a peer
 		wantError(t, forget("h2-2"), api.CodeNotLeader, "does not lead")
-		advanceClock(time.Until(f.opts.Joiner.Started.Add(discoveryGracePeriod - time.Millisecond)))
+		advanceClock(time.Until(f.view.started.Add(discoveryGracePeriod - time.Millisecond)))
 		equal(t, "just after the start", summaries(f.view.unseenServerWarnings(true)), nil)
 		advanceClock(time.Millisecond)
 		equal(t, "later", summaries(f.view.unseenServerWarnings(true)), []string{api.FindingServer + ": h2 (h2-2:7946) has failed"})

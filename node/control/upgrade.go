@@ -20,7 +20,7 @@ func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.Upgra
 		return api.Upgrade{}, api.Errorf(api.CodeInvalid, "the node goes on as it is", "%s is not a usable meshnode binary: %v", path, err)
 	}
 	c.log.Info("upgrade asked for", "path", path, "version", version)
-	if err := c.opts.Keeper.Upgrade(path); err != nil {
+	if err := c.keeper.Upgrade(path); err != nil {
 		return api.Upgrade{}, api.Errorf(api.CodeConflict, "the node goes on as it is", "cannot upgrade: %v", err)
 	}
 	return api.Upgrade{Path: path, Version: version, Running: true}, nil
@@ -28,10 +28,10 @@ func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.Upgra
 
 // handleUpgradeStatus reports the last upgrade as running until the node has rejoined, because scripts then move on to the next server.
 func (c *Control) handleUpgradeStatus(context.Context, api.Request, api.None) (api.Upgrade, error) {
-	outcome, err := c.opts.Keeper.Outcome()
+	outcome, err := c.keeper.Outcome()
 	if err != nil {
 		return api.Upgrade{}, err
 	}
-	running := outcome.Running || outcome.Path != "" && !c.opts.Joiner.Rejoined()
+	running := outcome.Running || outcome.Path != "" && !c.joiner.Rejoined()
 	return api.Upgrade{Path: outcome.Path, Version: c.cluster.Version, Running: running, Error: outcome.Error}, nil
 }

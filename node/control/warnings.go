@@ -47,7 +47,7 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 		if w.Code == api.FindingConfined { // it quotes a path, and the app's output
 			app := c.cluster.State().Apps.Get(w.App)
 			for _, text := range []*string{&w.What, &w.Template, &w.Subject} {
-				*text = c.opts.Insights.redactSecrets(app, *text)
+				*text = c.insights.redactSecrets(app, *text)
 			}
 		}
 		out = append(out, w)
@@ -55,20 +55,20 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.storeWarnings()...)
 	out = append(out, c.refusedWarnings(status, scope)...)
 	out = append(out, c.leaseWarnings(scope)...)
-	out = append(out, c.opts.CertWarnings()...)
-	out = append(out, c.opts.DNSWarnings()...)
-	out = append(out, c.opts.Workers.Data.Warnings()...)
+	out = append(out, c.certWarnings()...)
+	out = append(out, c.dnsWarnings()...)
+	out = append(out, c.workers.Data.Warnings()...)
 	out = append(out, c.databases.ListLocalFindings()...)
-	out = append(out, c.copier.ListFindings(c.opts.Workers.Data.OwnData())...)
+	out = append(out, c.copier.ListFindings(c.workers.Data.OwnData())...)
 	out = append(out, c.drainWarnings()...)
 	out = append(out, resourceWarnings(c.cluster.Node, status.Member.Free)...)
-	out = append(out, c.opts.Insights.Watcher.Warnings()...)
+	out = append(out, c.insights.Watcher.Warnings()...)
 	return findings.Merge(out)
 }
 
 func (c *localController) storeWarnings() []api.Warning {
 	var out []api.Warning
-	if w, full := FullDiskWarning(c.cluster.Node, c.opts.Folder.Dir); full {
+	if w, full := FullDiskWarning(c.cluster.Node, c.dataDir); full {
 		out = append(out, w)
 	}
 	st := c.cluster.Store.Status()
@@ -104,7 +104,7 @@ func FullDiskWarning(node, dir string) (api.Warning, bool) {
 func (c *localController) leaseWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
 	for name, app := range scope.Select(c.cluster.State()) {
-		if !app.Stopped && c.opts.Workers.AssignedCount(app) > c.opts.Workers.WantedCount(app) {
+		if !app.Stopped && c.workers.AssignedCount(app) > c.workers.WantedCount(app) {
 			out = append(out, findings.NoLease.New(findings.App(name, c.cluster.Node)))
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers"
@@ -21,9 +20,10 @@ func withLocal(t *testing.T, test func(*testing.T, fixture, *localController)) {
 	t.Helper()
 	withServer(t, func(t *testing.T, f fixture) {
 		f.sup = &supervisor.Supervisor{}
-		f.opts.Folder = &join.Folder{Dir: t.TempDir()}
-		f.opts.Workers = workers.New(workers.Options{Cluster: f.cluster, Cores: 2, Plane: &dataplane.Plane{Supervisor: f.sup}})
-		test(t, f, &localController{base: f.base})
+		f.workers = workers.New(workers.Options{Cluster: f.cluster, Cores: 2, Plane: &dataplane.Plane{Supervisor: f.sup}})
+		local := f.newLocal()
+		local.dataDir = t.TempDir()
+		test(t, f, local)
 	})
 }
 
@@ -133,7 +133,7 @@ func TestOpenPortOfADatabaseIsExposed(t *testing.T) {
 			t.Errorf("got %+v, want one warning about db, with a remedy", got)
 		}
 		equal(t, "of another app", summaries(l.exposureWarnings(api.Only("web"))), nil)
-		l.opts.Settings.AppBind = "127.0.0.1"
+		l.appBind = "127.0.0.1"
 		equal(t, "bound to loopback", summaries(l.exposureWarnings(api.Scope{})), nil)
 	})
 }
