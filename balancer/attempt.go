@@ -131,7 +131,7 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	step := p.planWait(a, &pick, err, starting)
 	if info.Subject != nil && errors.Is(err, ErrFull) {
 		p.queues.noteWait(now)
-		p.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), !step.ShouldWait() && a.Queued,
+		p.confiner.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), !step.ShouldWait() && a.Queued,
 			func() int { return p.countReadyWorkers(&p.queue) }, now)
 	}
 	switch {

@@ -162,7 +162,7 @@ type totals struct {
 	harmChanged, targetMissed  chan struct{}
 	direct                     sync.Map // the pickers with workers that may hold connections which they accepted by themselves
 
-	streaming                    sync.Map // the pickers with open streams
+	streaming                    sync.Map // the streamManagers with open streams
 	streamsChanged               chan struct{}
 	drainedStreams, movedStreams atomic.Uint64
 	heldReads                    atomic.Uint64

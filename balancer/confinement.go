@@ -11,36 +11,46 @@ import (
 // ErrConfined is returned for a request that harms others, when the workers that it may use have no room.
 var ErrConfined = errors.New("requests like this one harm others, and their workers have no room")
 
-// classifyRequest adds what the tracker knows to info, and gives a new attempt its priority.
-func (p *Picker) classifyRequest(info *PickInfo) {
-	if p.tracker.Check(info.Now) {
-		p.updateReserved()
+// confiner keeps the requests of one app that harm others on a few workers. Its pointers are to parts of the app's picker, whose lock
+// guards it.
+type confiner struct {
+	self    string
+	tracker *confine.Tracker
+	set     *Settings
+	ledger  *ledger
+	peers   *peerSet
+}
+
+// classify adds what the tracker knows to info.
+func (c *confiner) classify(info *PickInfo) {
+	if c.tracker.Check(info.Now) {
+		c.updateReserved()
 	}
-	info.Subject.IsStable = p.set.Trial.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !p.set.Trial.Here)
-	info.class = p.tracker.Classify(info.Subject)
-	a, meter := info.attempt, p.queues.findMeter(info.Now)
+	info.Subject.IsStable = c.set.Trial.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !c.set.Trial.Here)
+	info.class = c.tracker.Classify(info.Subject)
+	a := info.attempt
 	if a != nil && !a.isCounted && !a.Forwarded {
 		a.isCounted = true
-		p.tracker.NoteArrival(info.Subject, info.Now)
-	}
-	if a != nil && !a.isMetered && meter != nil {
-		a.isMetered, a.priority = true, meter.AddRequest(info.Client, info.class.Route, info.class.Cost, info.Now)
-	}
-	if a != nil && info.class.Harm == confine.Slows { // they keep their order, or those of a peak would wait behind all later ones
-		a.priority = 0
+		c.tracker.NoteArrival(info.Subject, info.Now)
 	}
 }
 
 func (w *workerState) slot() string { return cmp.Or(w.Name, w.ID) }
 
-func (p *Picker) updateReserved() {
-	for _, w := range p.ledger.order {
-		w.reserved = p.tracker.IsReserved(w.slot(), w.ID)
+func (c *confiner) addSlots() {
+	for _, w := range c.ledger.order {
+		c.tracker.AddSlot(w.slot())
 	}
 }
 
-func (p *Picker) hasReserved() bool {
-	return slices.ContainsFunc(p.ledger.order, func(w *workerState) bool { return w.reserved })
+func (c *confiner) updateReserved() {
+	for _, w := range c.ledger.order {
+		w.reserved = c.tracker.IsReserved(w.slot(), w.ID)
+	}
+}
+
+func (c *confiner) hasReserved() bool {
+	return slices.ContainsFunc(c.ledger.order, func(w *workerState) bool { return w.reserved })
 }
 
 func newServer(name string, r Report) confine.Server {
@@ -50,36 +60,49 @@ func newServer(name string, r Report) confine.Server {
 	return confine.Server{Name: name, Ready: r.Ready}
 }
 
-// planConfinement returns the servers that take fatal requests, and the number of all workers.
-func (p *Picker) planConfinement(v *view) (servers []confine.Server, total int) {
+// plan returns the servers that take fatal requests, and the number of all workers.
+func (c *confiner) plan(v *view) (servers []confine.Server, total int) {
 	if v.releaseRank(nil) == 0 {
-		servers = append(servers, newServer(p.self, Report{Ready: p.ledger.able(), Hung: p.ledger.hung()}))
+		servers = append(servers, newServer(c.self, Report{Ready: c.ledger.able(), Hung: c.ledger.hung()}))
 	}
-	servers = append(servers, p.listConfineServers(v)...)
-	total = p.tracker.Plan(servers)
+	servers = append(servers, c.listServers(v)...)
+	total = c.tracker.Plan(servers)
 	return slices.DeleteFunc(servers, func(s confine.Server) bool { return s.Share == 0 }), total
 }
 
 // placeConfined sends a fatal request to one of the planned servers, where it waits for one of the planned workers.
 func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
+	share, peer, err := p.confiner.chooseServer(v)
+	if share == 0 {
+		return nil, peer, err
+	}
+	if p.mustQueue(v, nil) {
+		return nil, nil, ErrFull
+	}
+	w, err := p.confiner.findWorker(v, share)
+	return w, nil, err
+}
+
+// chooseServer returns how many workers here a fatal request may use or, if that is none, the peer that gets it.
+func (c *confiner) chooseServer(v *view) (int, *peerApp, error) {
 	info, a := &v.info, v.info.attempt
 	v.look.Why, v.key.targets = WhyConfined, targetSet{confined: info.class.Key, isFatal: true}
-	v.gated, v.suspects = p.set.hasWorkerGates(), false
+	v.gated, v.suspects = c.set.hasWorkerGates(), false
 	if info.class.SparesCanary && !info.LocalOnly {
 		v.meant = StableSide
 	}
-	servers, total := p.planConfinement(v)
+	servers, total := c.plan(v)
 	if len(servers) == 0 && v.meant != AnySide {
 		v.meant = AnySide
-		servers, total = p.planConfinement(v)
+		servers, total = c.plan(v)
 	}
-	if p.tracker.IsPaused(info.Subject, total, info.Now) {
-		return nil, nil, ErrConfined
+	if c.tracker.IsPaused(info.Subject, total, info.Now) {
+		return 0, nil, ErrConfined
 	}
 	v.isApart = total > 1
 	chosen, share, sum := "", 0, 0
 	for _, s := range servers {
-		if s.Name == p.self {
+		if s.Name == c.self {
 			share = s.Share
 		}
 		sum += s.Share
@@ -89,29 +112,25 @@ func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
 	}
 	waitsHere := share > 0 && a != nil && a.isInLine() && a.queue.key.targets == v.key.targets
 	switch {
-	case info.LocalOnly && len(p.tracker.ListSlots(1)) == 0, !info.LocalOnly && chosen == "":
+	case info.LocalOnly && len(c.tracker.ListSlots(1)) == 0, !info.LocalOnly && chosen == "":
 		v.key = queueKey{}
-		return nil, nil, ErrNoTarget
-	case info.LocalOnly, waitsHere, chosen == p.self:
+		return 0, nil, ErrNoTarget
+	case info.LocalOnly, waitsHere, chosen == c.self:
 		// A peer that hears other servers may send the request to a server without a share.
-		w, err := p.findConfinedWorker(v, max(share, 1))
-		return w, nil, err
+		return max(share, 1), nil, nil
 	}
 	v.gated = false
-	return nil, p.peers.findPeer(chosen), nil
+	return 0, c.peers.findPeer(chosen), nil
 }
 
-// findConfinedWorker takes the first worker that has room, so that few requests reserve few workers.
-func (p *Picker) findConfinedWorker(v *view, share int) (*workerState, error) {
+// findWorker takes the first worker that has room, so that few requests reserve few workers.
+func (c *confiner) findWorker(v *view, share int) (*workerState, error) {
 	info := &v.info
-	if p.mustQueue(v, nil) {
-		return nil, ErrFull
-	}
-	for _, slot := range slices.Backward(p.tracker.ListSlots(share)) {
+	for _, slot := range slices.Backward(c.tracker.ListSlots(share)) {
 		if v.isApart {
-			p.tracker.Reserve(slot, info.Now)
+			c.tracker.Reserve(slot, info.Now)
 		}
-		for _, w := range p.ledger.order {
+		for _, w := range c.ledger.order {
 			if w.slot() != slot || w.hung || slices.Contains(info.Tried, w.ID) {
 				continue
 			}
@@ -119,7 +138,7 @@ func (p *Picker) findConfinedWorker(v *view, share int) (*workerState, error) {
 			if v.isFull(w) || v.isAtLimit(w) {
 				continue
 			}
-			if v.isApart && info.attempt != nil && p.tracker.HasBystanders(w.ID, info.Now.Sub(info.attempt.ArrivedAt), info.Now) {
+			if v.isApart && info.attempt != nil && c.tracker.HasBystanders(w.ID, info.Now.Sub(info.attempt.ArrivedAt), info.Now) {
 				return nil, ErrFull
 			}
 			return w, nil

@@ -164,7 +164,7 @@ func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 		c.peer.countResponse(now)
 	}
 	c.noteRequestOutput(now)
-	p.finishRequest(c, confine.Answered, now)
+	p.confiner.finish(c, confine.Answered, now)
 	p.wakeNext()
 	if o == Unknown || c.outcome != Unknown || c.flags.confined {
 		return

@@ -65,7 +65,7 @@ func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	}
 	before := w.gate.loop.times
 	if w.gate.loop.addSample(t, w.open > w.long, w.streams.fraction) {
-		p.paceStreams(w, before)
+		p.streams.pace(w, before)
 		if w.gate.dropLostMarks() {
 			p.wakeNext()
 		}
@@ -275,7 +275,7 @@ func (r PickResult) RecordReceipt(now time.Time, waited bool) {
 		}
 		c.noteRequestOutput(now)
 		if c.subject != nil {
-			r.picker.tracker.NoteReceipt(c.subject, now)
+			r.picker.confiner.tracker.NoteReceipt(c.subject, now)
 		}
 		r.picker.wakeNext()
 	}

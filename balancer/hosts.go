@@ -89,24 +89,24 @@ func (v *view) findStandIn(host Host) *peerApp {
 	return p
 }
 
-// listConfineServers returns the peers among which fatal requests are planned. All nodes must arrive at the same plan, whichever peers
+// listServers returns the peers among which fatal requests are planned. All nodes must arrive at the same plan, whichever peers
 // they follow and get reports of harm from.
-func (p *Picker) listConfineServers(v *view) (servers []confine.Server) {
+func (c *confiner) listServers(v *view) (servers []confine.Server) {
 	isFit := func(peer *peerApp) bool {
 		return peer.heard && v.releaseRank(peer) == 0 && !slices.Contains(v.info.Tried, peer.name)
 	}
 	add := func(peer *peerApp) {
 		server := newServer(peer.name, peer.report)
-		host, _ := p.peers.hosts.find(peer.name)
+		host, _ := c.peers.hosts.find(peer.name)
 		server.Slots = host.Workers
 		servers = append(servers, server)
 	}
-	for _, peer := range p.peers.byName {
+	for _, peer := range c.peers.byName {
 		if isFit(peer) {
 			add(peer)
 		}
 	}
-	for _, host := range p.peers.hosts.all() {
+	for _, host := range c.peers.hosts.all() {
 		peer := v.findStandIn(host)
 		if peer != nil && isFit(peer) {
 			add(peer)

@@ -94,7 +94,7 @@ func TestDialThatWasNeverSentLeavesAnEjection(t *testing.T) {
 
 func TestConfinementIsPlannedAlikeWhicheverAreFollowed(t *testing.T) {
 	plan := func(r *rig) []confine.Server {
-		servers, _ := r.p.planConfinement(&view{peers: &r.p.peers})
+		servers, _ := r.p.confiner.plan(&view{peers: &r.p.peers})
 		return slices.DeleteFunc(servers, func(s confine.Server) bool { return s.Name == "self" })
 	}
 	a, b := plan(newSampledRig(t, 0, 1)), plan(newSampledRig(t, 38, 39))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/balancer/confine"
 	"meshnode/balancer/fairness"
 	"meshnode/balancer/shares"
 )
@@ -183,6 +184,18 @@ func (s *queueSet) findMeter(now time.Time) *fairness.Meter {
 		s.meter = nil
 	}
 	return s.meter
+}
+
+// prioritize gives a new attempt its priority. The request must be classified.
+func (s *queueSet) prioritize(info *PickInfo) {
+	a := info.attempt
+	meter := s.findMeter(info.Now)
+	if a != nil && !a.isMetered && meter != nil {
+		a.isMetered, a.priority = true, meter.AddRequest(info.Client, info.class.Route, info.class.Cost, info.Now)
+	}
+	if a != nil && info.class.Harm == confine.Slows { // they keep their order, or those of a peak would wait behind all later ones
+		a.priority = 0
+	}
 }
 
 func (s *queueSet) noteWait(now time.Time) {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/balancer/confine"
 	"meshnode/balancer/streams"
 )
 
@@ -82,6 +83,20 @@ func (c *claim) noteRequestOutput(now time.Time) {
 	}
 }
 
+// streamManager measures, paces and ends the streams of one app. Its pointers are to parts of the app's picker.
+type streamManager struct {
+	totals *totals
+	used   *activity
+
+	mu        *dirtyMutex // the picker's; guards all below. Only tend takes it, all other methods need it held
+	set       *Settings
+	ledger    *ledger
+	peers     *peerSet
+	tracker   *confine.Tracker
+	forwarded streamSet
+	isWatched bool // it is among totals.streaming
+}
+
 // streamSet holds the streams of one worker, or those that this node has forwarded.
 type streamSet struct {
 	sent, received atomic.Uint64 // by the worker
@@ -121,7 +136,11 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	set := &p.forwardedStreams
+	return p.streams.add(c, info)
+}
+
+func (m *streamManager) add(c *claim, info StreamInfo) *Stream {
+	set := &m.forwarded
 	if c.worker != nil {
 		set = &c.worker.streams
 	}
@@ -130,8 +149,8 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 		return s
 	}
 	if c.worker != nil {
-		p.ledger.makeLong(c)
-		p.ledger.streams++
+		m.ledger.makeLong(c)
+		m.ledger.streams++
 		set.hasSubscribers = set.hasSubscribers || !info.IsEvents || info.IsAnnounced
 	}
 	if set.count == 0 {
@@ -139,7 +158,7 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 	}
 	c.stream, s.index = s, len(set.open)
 	set.open, set.count = append(set.open, s), set.count+1
-	p.watchStreams()
+	m.watch()
 	return s
 }
 
@@ -210,13 +229,13 @@ func (s *streamSet) weigh(usual int) int {
 
 // findUsualWeight returns the mean weight of the app's streams, here and on peers. A burst of new ones would otherwise all go to the worker
 // that was least busy before them.
-func (p *Picker) findUsualWeight() int {
+func (m *streamManager) findUsualWeight() int {
 	weight, count := 0, 0.0
-	for _, w := range p.ledger.order {
+	for _, w := range m.ledger.order {
 		measured := min(w.streams.meanOpen, float64(w.streams.count))
 		weight, count = weight+w.streams.weigh(1)-w.streams.count+int(measured), count+measured
 	}
-	for peer := range p.peers.serving {
+	for peer := range m.peers.serving {
 		r := &peer.report.Streams
 		if r.Workers > 0 {
 			weight, count = weight+r.Weight, count+float64(r.Open)
@@ -278,12 +297,12 @@ type StreamReport struct {
 	Utilization float64
 }
 
-func (p *Picker) reportStreams() StreamReport {
-	l, set := &p.ledger, &p.set
+func (m *streamManager) report() StreamReport {
+	l, set := m.ledger, m.set
 	if l.streams == 0 && set.Newest == 0 {
 		return StreamReport{}
 	}
-	usual := p.findUsualWeight()
+	usual := m.findUsualWeight()
 	r := StreamReport{IsKnown: true, IsBusy: len(l.order) > 0, Open: l.countIdleStreams()}
 	for _, w := range l.order {
 		r.IsBusy = r.IsBusy && w.streams.share >= busyShare

@@ -15,23 +15,21 @@ type Counts struct {
 
 // Picker places the connections of one app. Get one from Balancer.Picker.
 type Picker struct {
-	self   string
 	links  *links
 	totals *totals
 	used   activity
 
-	mu      dirtyMutex // guards all below
-	set     Settings
-	policy  policy
-	ledger  ledger
-	peers   peerSet
-	queue   queue
-	queues  queueSet
-	tracker *confine.Tracker
-	record  record
-	view    view // of the present pick
-	turns   turns
-	picks   uint64 // that have found a target
+	mu     dirtyMutex // guards all below
+	set    Settings
+	policy policy
+	ledger ledger
+	peers  peerSet
+	queue  queue
+	queues queueSet
+	record record
+	view   view // of the present pick
+	turns  turns
+	picks  uint64 // that have found a target
 	// mayHaveSuspects spares the picks of an app without failures a walk over its targets.
 	mayHaveSuspects bool
 	usual           float64       // smoothed short connections per worker of this node, as of its reports
@@ -40,15 +38,18 @@ type Picker struct {
 	hashed      Settings // set with PolicyHash, for PickInfo.ByAddress
 	hasSessions bool
 
-	forwardedStreams streamSet
-	hasStreams       bool // it is among totals.streaming
+	streams  streamManager
+	confiner confiner
 
 	missedAt time.Time // when a client last found no worker here or on a followed peer
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
-	p := &Picker{self: self, tracker: confine.NewTracker(self, t.signalHarm), links: l, totals: t, ledger: newLedger(), peers: newPeerSet()}
-	p.view.scratch = scratch{selfHash: hashName(self), turns: &p.turns, tracker: p.tracker}
+	tracker := confine.NewTracker(self, t.signalHarm)
+	p := &Picker{links: l, totals: t, ledger: newLedger(), peers: newPeerSet()}
+	p.confiner = confiner{self: self, tracker: tracker, set: &p.set, ledger: &p.ledger, peers: &p.peers}
+	p.streams = streamManager{totals: t, used: &p.used, mu: &p.mu, set: &p.set, ledger: &p.ledger, peers: &p.peers, tracker: tracker}
+	p.view.scratch = scratch{selfHash: hashName(self), turns: &p.turns, tracker: tracker}
 	p.Configure(DefaultSettings())
 	return p
 }
@@ -61,7 +62,7 @@ func (p *Picker) Configure(s Settings) {
 		return
 	}
 	p.set, p.policy = s, policyOf(s.Policy)
-	p.tracker.Configure(confine.Settings{Off: s.NoConfine, Release: s.Release, Concurrency: s.Concurrency, Canary: s.Trial.Nodes,
+	p.confiner.tracker.Configure(confine.Settings{Off: s.NoConfine, Release: s.Release, Concurrency: s.Concurrency, Canary: s.Trial.Nodes,
 		IsReplacing: s.Rolling && !s.Held})
 	p.hashed = s
 	p.hashed.Policy = PolicyHash
@@ -98,7 +99,8 @@ func (p *Picker) pick(info *PickInfo) (PickResult, error) {
 		q.endOverload(info.Now)
 	}
 	if info.Subject != nil {
-		p.classifyRequest(info)
+		p.confiner.classify(info)
+		p.queues.prioritize(info)
 	}
 	look := p.record.open()
 	w, peer, err := p.chooseTarget(info, look)
@@ -185,7 +187,7 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
 	streams := StreamReport{Open: l.countIdleStreams()}
 	if info.IsStream {
-		streams, v.usualWeight = p.reportStreams(), p.findUsualWeight()
+		streams, v.usualWeight = p.streams.report(), p.streams.findUsualWeight()
 	}
 	v.self = v.adjustForStreams(v.self, streams, l.able())
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
@@ -261,7 +263,7 @@ func (p *Picker) release(c *claim, d DoneInfo) {
 		return
 	}
 	c.flags.done = true
-	p.finishRequest(c, confine.Abandoned, d.Now)
+	p.confiner.finish(c, confine.Abandoned, d.Now)
 	if c.flags.ended {
 		p.ledger.part(c)
 		p.totals.returned.Add(1)
@@ -298,10 +300,8 @@ func (p *Picker) SetWorkers(workers []Worker) {
 		p.peers.hasLocalWorkers = len(workers) > 0
 		p.peers.arrange(p.links.facts())
 	}
-	for _, w := range p.ledger.order {
-		p.tracker.AddSlot(w.slot())
-	}
-	p.updateReserved()
+	p.confiner.addSlots()
+	p.confiner.updateReserved()
 	p.wakeWaitersLocked()
 }
 

@@ -13,13 +13,13 @@ func (p *Picker) Local(now time.Time) Report {
 
 func (p *Picker) localReport(now time.Time) Report {
 	p.ledger.age(now)
-	if p.hasReserved() { // peers send nothing that could end the reservation
-		p.tracker.DropExpired(now)
-		p.updateReserved()
+	if p.confiner.hasReserved() { // peers send nothing that could end the reservation
+		p.confiner.tracker.DropExpired(now)
+		p.confiner.updateReserved()
 	}
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(),
 		Service: p.ledger.service.measured(now)}
-	r.Streams = p.reportStreams()
+	r.Streams = p.streams.report()
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
 	_, waiting := p.countWaiting()
 	r.Outstanding += waiting - p.queue.line.n

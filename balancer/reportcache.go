@@ -35,7 +35,9 @@ func (c *LocalReportCache) Read(p *Picker, now time.Time) (r Report, accepted fl
 	p.mu.dirty.Store(false)
 	c.report, accepted = p.localReport(now), p.acceptedWork()
 	// Settled: the smoothed load (usual) has decayed, no short connection is open (young, held) or queued, and overload (crowded) is over.
-	c.settled = accepted == 0 && c.report.Outstanding == 0 && c.report.Service == 0 && p.usual < idleThreshold &&
-		p.ledger.young.n+p.ledger.held.n+p.queue.line.n+len(p.queues.all) == 0 && p.queue.policy.crowdedAt.IsZero() && !p.hasReserved()
+	isReportEmpty := accepted == 0 && c.report.Outstanding == 0 && c.report.Service == 0
+	pending := p.ledger.young.n + p.ledger.held.n + p.queue.line.n + len(p.queues.all)
+	isIdle := p.usual < idleThreshold && pending == 0 && p.queue.policy.crowdedAt.IsZero()
+	c.settled = isReportEmpty && isIdle && !p.confiner.hasReserved()
 	return c.report, accepted
 }

@@ -32,13 +32,13 @@ func (b *Balancer) CountStreams() StreamCounts {
 // StreamsChanged receives when TendStreams is due earlier than it has said.
 func (b *Balancer) StreamsChanged() <-chan struct{} { return b.totals.streamsChanged }
 
-func (p *Picker) watchStreams() {
-	if p.hasStreams {
+func (m *streamManager) watch() {
+	if m.isWatched {
 		return
 	}
-	p.hasStreams = true
-	p.totals.streaming.Store(p, nil)
-	p.totals.signalStreams()
+	m.isWatched = true
+	m.totals.streaming.Store(m, nil)
+	m.totals.signalStreams()
 }
 
 func (t *totals) signalStreams() {
@@ -50,8 +50,8 @@ func (t *totals) signalStreams() {
 
 // TendStreams measures the streams of all apps, and ends those that are due. It returns when to call it again, or 0 if there are none.
 func (b *Balancer) TendStreams(now time.Time, rand uint64) (next time.Duration) {
-	for p := range b.totals.streaming.Range {
-		if p.(*Picker).tendStreams(now, rand) {
+	for m := range b.totals.streaming.Range {
+		if m.(*streamManager).tend(now, rand) {
 			next = activeStreamInterval
 		} else if next == 0 {
 			next = idleStreamInterval
@@ -64,29 +64,37 @@ func (b *Balancer) TendStreams(now time.Time, rand uint64) (next time.Duration) 
 func (p *Picker) DrainStreams(worker string, start, deadline time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	set := &p.forwardedStreams
+	p.streams.drain(worker, start, deadline)
+}
+
+func (m *streamManager) drain(worker string, start, deadline time.Time) {
+	set := &m.forwarded
 	if worker != "" {
-		w := p.ledger.workers[worker]
+		w := m.ledger.workers[worker]
 		if w == nil {
 			return
 		}
 		set = &w.streams
 	}
 	set.drain = streams.NewDrain(len(set.open), start, deadline)
-	p.totals.signalStreams()
+	m.totals.signalStreams()
 }
 
 // DrainAllStreams is DrainStreams for all streams that cross this process.
 func (b *Balancer) DrainAllStreams(start, deadline time.Time) {
 	for _, p := range b.all() {
 		p.mu.Lock()
-		p.forwardedStreams.drain = streams.NewDrain(len(p.forwardedStreams.open), start, deadline)
-		for _, w := range p.ledger.workers {
-			w.streams.drain = streams.NewDrain(len(w.streams.open), start, deadline)
-		}
+		p.streams.drainAll(start, deadline)
 		p.mu.Unlock()
 	}
 	b.totals.signalStreams()
+}
+
+func (m *streamManager) drainAll(start, deadline time.Time) {
+	m.forwarded.drain = streams.NewDrain(len(m.forwarded.open), start, deadline)
+	for _, w := range m.ledger.workers {
+		w.streams.drain = streams.NewDrain(len(w.streams.open), start, deadline)
+	}
 }
 
 // StopMovingStreams is for a process that no longer hears how busy the workers are.
@@ -103,52 +111,52 @@ func (p *Picker) CountStreams(worker string) (all, staying int) {
 	return w.streams.count + w.ending, len(w.streams.open)
 }
 
-func (p *Picker) tendStreams(now time.Time, rand uint64) (isActive bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	mean := p.findMeanUtilization()
-	isActive = p.drainSet(&p.forwardedStreams, mean, now)
-	for _, w := range p.ledger.workers {
+func (m *streamManager) tend(now time.Time, rand uint64) (isActive bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	mean := m.findMeanUtilization()
+	isActive = m.drainSet(&m.forwarded, mean, now)
+	for _, w := range m.ledger.workers {
 		if w.measureStreams(now) {
 			isActive = true
-			p.noteStreamWork(w, now)
+			m.noteWork(w, now)
 		}
-		if p.drainSet(&w.streams, mean, now) {
+		if m.drainSet(&w.streams, mean, now) {
 			isActive = true
 			continue
 		}
-		p.moveStreams(w, streams.Load{Utilization: w.findUtilization(), Share: w.streams.share, Mean: mean}, now, rand)
+		m.move(w, streams.Load{Utilization: w.findUtilization(), Share: w.streams.share, Mean: mean}, now, rand)
 	}
-	if p.ledger.streams+p.forwardedStreams.count == 0 {
-		p.hasStreams = false
-		p.totals.streaming.Delete(p)
+	if m.ledger.streams+m.forwarded.count == 0 {
+		m.isWatched = false
+		m.totals.streaming.Delete(m)
 	}
 	return isActive
 }
 
-// noteStreamWork keeps the reports of workers and peers coming while streams are all that an app has.
-func (p *Picker) noteStreamWork(w *workerState, now time.Time) {
+// noteWork keeps the reports of workers and peers coming while streams are all that an app has.
+func (m *streamManager) noteWork(w *workerState, now time.Time) {
 	if w.gate.loop.cost == 0 {
 		return
 	}
-	p.used.markActive(now)
+	m.used.markActive(now)
 	if w.streams.share >= busyShare/4 {
-		p.totals.placing.markActive(now)
+		m.totals.placing.markActive(now)
 	}
 	if w.streams.sentAt.Equal(now) { // no request is to blame for the time between two reports of this loop
-		p.tracker.NotePulse(w.ID, now)
+		m.tracker.NotePulse(w.ID, now)
 	}
 }
 
 // findMeanUtilization is over the workers that new streams would get, here and on peers. It is 1 if there are none.
-func (p *Picker) findMeanUtilization() float64 {
+func (m *streamManager) findMeanUtilization() float64 {
 	sum, workers := 0.0, 0
-	for _, w := range p.ledger.order {
-		if !w.isOutdated(&p.set) {
+	for _, w := range m.ledger.order {
+		if !w.isOutdated(m.set) {
 			sum, workers = sum+w.findUtilization(), workers+1
 		}
 	}
-	for peer := range p.peers.serving {
+	for peer := range m.peers.serving {
 		r := &peer.report
 		switch {
 		case r.Hung || peer.failures.suspect:
@@ -190,7 +198,7 @@ func (s *Stream) end(goodbye time.Duration, now time.Time) {
 }
 
 // drainSet reports whether the set is being drained.
-func (p *Picker) drainSet(set *streamSet, utilization float64, now time.Time) bool {
+func (m *streamManager) drainSet(set *streamSet, utilization float64, now time.Time) bool {
 	if set.drain == nil || len(set.open) == 0 {
 		return false
 	}
@@ -198,14 +206,14 @@ func (p *Picker) drainSet(set *streamSet, utilization float64, now time.Time) bo
 	for i := len(set.open) - 1; i >= 0 && due > 0; i-- {
 		s := set.open[i]
 		mayFinish := s.mayFinish(now)
-		if p.set.IsAlone { // the news is in the successor's memory by now
+		if m.set.IsAlone { // the news is in the successor's memory by now
 			mayFinish = s.IsYoungAndSpeaking(now)
 		}
 		if s.IsAnswer(now) || mayFinish && !isEnding {
 			continue
 		}
 		s.end(set.drain.TimeLeft(now), now)
-		p.totals.drainedStreams.Add(1)
+		m.totals.drainedStreams.Add(1)
 		due--
 	}
 	return true
@@ -222,13 +230,13 @@ func (s *Stream) isMovable(now time.Time) bool {
 	return now.Sub(s.info.Now) >= minMoveAge && !s.mayFinish(now) && !s.IsAnswer(now)
 }
 
-// moveStreams ends some streams of an overloaded worker. They are chosen by chance among those that carry messages.
-func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, rand uint64) {
+// move ends some streams of an overloaded worker. They are chosen by chance among those that carry messages.
+func (m *streamManager) move(w *workerState, load streams.Load, now time.Time, rand uint64) {
 	set := &w.streams
-	if !p.set.leastLoad() || p.set.Rolling { // a rollout moves them anyway, and a canary's clients stay with their release
+	if !m.set.leastLoad() || m.set.Rolling { // a rollout moves them anyway, and a canary's clients stay with their release
 		return
 	}
-	if p.totals.keepsStreams.Load() {
+	if m.totals.keepsStreams.Load() {
 		return
 	}
 	part, left := set.mover.Step(load, now)
@@ -244,7 +252,7 @@ func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, r
 			movable = append(movable, s)
 		}
 	}
-	if !p.set.MovesStreams && len(movable) > 0 {
+	if !m.set.MovesStreams && len(movable) > 0 {
 		return
 	}
 	set.credit += part * total
@@ -253,7 +261,7 @@ func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, r
 		rate := s.countRate(now)
 		if rate <= set.credit+(left-part)*total {
 			s.end(maxGoodbye, now)
-			p.totals.movedStreams.Add(1)
+			m.totals.movedStreams.Add(1)
 			set.credit -= rate
 		}
 	}

@@ -56,8 +56,8 @@ func (s *Stream) TakeTurn(now time.Time, wake func()) (mayRead bool, retryAfter 
 	return false, MaxStreamHold
 }
 
-// paceStreams follows a report of the worker's event loop.
-func (p *Picker) paceStreams(w *workerState, before LoopTimes) {
+// pace follows a report of the worker's event loop.
+func (m *streamManager) pace(w *workerState, before LoopTimes) {
 	set, g, loop := &w.streams, &w.streams.reads, w.gate.loop.times
 	if set.count == 0 && !g.isPaced.Load() {
 		return
@@ -68,7 +68,7 @@ func (p *Picker) paceStreams(w *workerState, before LoopTimes) {
 	window := g.pacer.Step(streams.Turn{Active: loop.Active - before.Active, Idle: loop.Idle - before.Idle, Share: set.share,
 		Reads: int(reads - g.lastReads), Held: len(g.waiting)}, set.measuredAt)
 	g.lastReads, g.until = reads, set.measuredAt.Add(pacingLifetime)
-	if window == 0 || !p.set.MovesStreams {
+	if window == 0 || !m.set.MovesStreams {
 		window, g.until = len(g.waiting), time.Time{}
 	}
 	g.isPaced.Store(!g.until.IsZero())
@@ -79,5 +79,5 @@ func (p *Picker) paceStreams(w *workerState, before LoopTimes) {
 	}
 	clear(g.waiting[:due])
 	g.waiting, g.credit = g.waiting[due:], window-due
-	p.totals.heldReads.Add(uint64(due))
+	m.totals.heldReads.Add(uint64(due))
 }

@@ -14,7 +14,7 @@ func (r PickResult) RecordLoss(now time.Time) {
 	}
 	r.picker.mu.Lock()
 	defer r.picker.mu.Unlock()
-	r.picker.finishRequest(r.claim, confine.Lost, now)
+	r.picker.confiner.finish(r.claim, confine.Lost, now)
 }
 
 // RecordBodyEnd records that the worker has got the rest of the request's body.
@@ -25,7 +25,7 @@ func (r PickResult) RecordBodyEnd(now time.Time) {
 	r.picker.mu.Lock()
 	defer r.picker.mu.Unlock()
 	if r.claim.subject != nil {
-		r.picker.tracker.EndUpload(r.claim.subject, r.claim.worker.ID, now)
+		r.picker.confiner.tracker.EndUpload(r.claim.subject, r.claim.worker.ID, now)
 	}
 }
 
@@ -36,26 +36,30 @@ func (p *Picker) startRequest(c *claim) {
 		p.queues.meter.AddServed(v.info.class.Cost)
 	}
 	c.flags.yields = v.key.targets.yields()
-	if c.worker == nil || v.info.Subject == nil {
+	p.confiner.start(c, &v.info)
+}
+
+func (c *confiner) start(request *claim, info *PickInfo) {
+	if request.worker == nil || info.Subject == nil {
 		return
 	}
-	c.subject = v.info.Subject
-	p.tracker.Start(c.subject, c.worker.ID, v.info.Now)
-	if c.flags.heavy {
-		c.worker.heavy++
-		p.ledger.heavy++
+	request.subject = info.Subject
+	c.tracker.Start(request.subject, request.worker.ID, info.Now)
+	if request.flags.heavy {
+		request.worker.heavy++
+		c.ledger.heavy++
 	}
 }
 
-func (p *Picker) finishRequest(c *claim, end confine.End, now time.Time) {
-	if c.subject == nil {
+func (c *confiner) finish(request *claim, end confine.End, now time.Time) {
+	if request.subject == nil {
 		return
 	}
-	p.tracker.Finish(c.subject, end, now)
-	c.subject = nil
-	if c.flags.heavy {
-		c.worker.heavy--
-		p.ledger.heavy--
+	c.tracker.Finish(request.subject, end, now)
+	request.subject = nil
+	if request.flags.heavy {
+		request.worker.heavy--
+		c.ledger.heavy--
 	}
 }
 
@@ -63,7 +67,7 @@ func (p *Picker) finishRequest(c *claim, end confine.End, now time.Time) {
 func (p *Picker) NotePulse(worker string, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.tracker.NotePulse(worker, now)
+	p.confiner.tracker.NotePulse(worker, now)
 }
 
 // NoteCrash records that a worker has ended by itself, and reports whether it was serving a request. Of whole connections it
@@ -72,25 +76,26 @@ func (p *Picker) NoteCrash(worker, reason string, now time.Time) (wasServing boo
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	servers := 1 + max(p.peers.count(), p.peers.hosts.count())
-	return p.tracker.NoteCrash(worker, reason, servers, now) || !p.tracker.HasSeenRequests() && !p.used.isIdle(now, time.Second)
+	if p.confiner.tracker.NoteCrash(worker, reason, servers, now) {
+		return true
+	}
+	return !p.confiner.tracker.HasSeenRequests() && !p.used.isIdle(now, time.Second)
 }
 
 // ReportHarm returns what the peers should know about harmful requests. slots names this node's workers, whether they run or not.
 func (p *Picker) ReportHarm(slots []string, now time.Time) confine.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, w := range p.ledger.order {
-		p.tracker.AddSlot(w.slot())
-	}
-	p.tracker.SetSlots(slots, now)
-	return p.tracker.MakeReport(now)
+	p.confiner.addSlots()
+	p.confiner.tracker.SetSlots(slots, now)
+	return p.confiner.tracker.MakeReport(now)
 }
 
 // MergeHarm takes in the result of a peer's ReportHarm.
 func (p *Picker) MergeHarm(peer string, report confine.Report, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.tracker.MergeReport(peer, report, now)
+	p.confiner.tracker.MergeReport(peer, report, now)
 }
 
 // Confinement describes requests that are proven to harm others.
@@ -101,12 +106,16 @@ type Confinement struct {
 }
 
 // ListConfined returns what is confined, sorted by key.
-func (p *Picker) ListConfined(now time.Time) (out []Confinement) {
+func (p *Picker) ListConfined(now time.Time) []Confinement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, record := range p.tracker.ListRecords(now) {
+	return p.confiner.list(now)
+}
+
+func (c *confiner) list(now time.Time) (out []Confinement) {
+	for _, record := range c.tracker.ListRecords(now) {
 		if record.IsProven() {
-			servers, total := p.planConfinement(&view{peers: &p.peers})
+			servers, total := c.plan(&view{peers: c.peers})
 			out = append(out, Confinement{record, servers, total})
 		}
 	}
@@ -127,7 +136,7 @@ func (t *totals) signalHarm() {
 func (b *Balancer) CountOverflows() (n uint64) {
 	for _, p := range b.all() {
 		p.mu.Lock()
-		n += p.tracker.CountOverflows()
+		n += p.confiner.tracker.CountOverflows()
 		p.mu.Unlock()
 	}
 	return n
