@@ -14,7 +14,7 @@ import (
 	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/display/layout"
 	"meshnode/cmd/meshnode/servers"
-	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/appfile"
@@ -210,7 +210,7 @@ func (c *console) listLocalInstaller(ctx context.Context, client *api.Client) da
 	if err != nil || c.boot.user != "root" || release.IsRemote(ctx, client) {
 		return nil
 	}
-	return database.Installers{id.Node: func(ctx context.Context, in setup.Instance) error {
+	return database.Installers{id.Node: func(ctx context.Context, in dbsetup.Instance) error {
 		_, err := c.describeMachine().SetUpDatabase(context.WithoutCancel(ctx), in) // an interrupted apt needs repair by hand
 		return err
 	}}

@@ -12,13 +12,14 @@ import (
 
 	"meshnode/cmd/meshnode/local"
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/cmd/meshnode/servers/systemd"
 )
 
 func (c *console) describeMachine() setup.Machine {
 	dataDir, _ := c.boot.serviceFiles().ReadPaths()
 	return setup.Machine{Program: c.boot.program, Version: c.version, DataDir: dataDir, EnvFile: systemd.EnvFile,
-		Service: c.boot.serviceFiles(), Environ: c.environ, Report: func(note string) { c.say("%s", note) }}
+		Service: c.boot.serviceFiles(), System: system.Runner{Environ: c.environ, Report: func(note string) { c.say("%s", note) }}}
 }
 
 func (f *serverFlags) setUpThisServer(ctx context.Context, c *console) error {

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 
 // Installers holds a function for each server on which the operator is root.
-type Installers = map[string]func(context.Context, setup.Instance) error
+type Installers = map[string]func(context.Context, dbsetup.Instance) error
 
 // Command holds what the operations share.
 type Command struct {
@@ -79,12 +79,12 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 // Create makes a database, or completes and checks one that exists. The result has the state from before.
 func (c Command) Create(ctx context.Context, r api.DatabaseRequest) (api.DatabaseResult, error) {
 	d, err := c.prepare(ctx, r)
-	goal := setup.Existing
+	goal := dbsetup.Existing
 	switch {
 	case err != nil:
 		return d, err
 	case d.State == api.DatabaseIncomplete:
-		goal = setup.New
+		goal = dbsetup.New
 	case d.Target != d.Node:
 		return d, api.Errorf(api.CodeConflict, "to bring it to another server: "+api.FormatDatabaseCommand("restore", d.DatabaseID)+
 			" -on-node "+api.ShellQuote(d.Target), "%s exists on %s, and is %s", d.App, d.Node, d.State)
@@ -102,12 +102,12 @@ func (c Command) Create(ctx context.Context, r api.DatabaseRequest) (api.Databas
 // Restore fills a database from r.At, r.Copy or dump. With none, it moves the running one. The result has the state from before.
 func (c Command) Restore(ctx context.Context, r api.DatabaseRequest, dump io.Reader) (api.DatabaseResult, error) {
 	d, err := c.prepare(ctx, r)
-	action, goal := api.DatabaseRestore, setup.New
+	action, goal := api.DatabaseRestore, dbsetup.New
 	if r.Copy == "" && r.At.IsZero() && dump == nil {
 		action = api.DatabaseMove
 	}
 	if c.Force {
-		goal = setup.Replacement
+		goal = dbsetup.Replacement
 	}
 	if err == nil && (d.State != api.DatabaseUp || d.Target != d.Node) {
 		err = c.install(ctx, d, goal)
@@ -124,7 +124,7 @@ func (c Command) Restore(ctx context.Context, r api.DatabaseRequest, dump io.Rea
 	}
 	installers, err := c.Installers()
 	if installers[d.Node] != nil {
-		err = installers[d.Node](ctx, setup.Instance{DatabaseResult: d, Goal: setup.Stopped})
+		err = installers[d.Node](ctx, dbsetup.Instance{DatabaseResult: d, Goal: dbsetup.Stopped})
 	}
 	return d, err
 }
@@ -270,7 +270,7 @@ func (c Command) Delete(ctx context.Context, d api.Database, former string) erro
 		}
 		for _, node := range slices.Sorted(maps.Keys(installers)) {
 			if err == nil {
-				err = installers[node](ctx, setup.Instance{DatabaseResult: api.DatabaseResult{Database: d}, Goal: setup.Removed})
+				err = installers[node](ctx, dbsetup.Instance{DatabaseResult: api.DatabaseResult{Database: d}, Goal: dbsetup.Removed})
 			}
 		}
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
@@ -29,7 +29,7 @@ func sizeConnections(status api.Status) int {
 }
 
 // install sets up the instance on d.Target, and the programs for backups on two other servers.
-func (c Command) install(ctx context.Context, d api.DatabaseResult, goal setup.InstanceGoal) error {
+func (c Command) install(ctx context.Context, d api.DatabaseResult, goal dbsetup.InstanceGoal) error {
 	const backupServers = 2
 	status, statusErr := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
 	installers, err := c.Installers()
@@ -43,7 +43,7 @@ func (c Command) install(ctx context.Context, d api.DatabaseResult, goal setup.I
 	})
 	for _, m := range others[:min(len(others), backupServers)] {
 		wg.Go(func() {
-			err := installers[m.Node](ctx, setup.Instance{DatabaseResult: api.DatabaseResult{Database: d.Database}})
+			err := installers[m.Node](ctx, dbsetup.Instance{DatabaseResult: api.DatabaseResult{Database: d.Database}})
 			if err != nil {
 				fmt.Fprintf(c.Progress, "warning: %s cannot keep backups: %v\n", m.Node, err)
 			}
@@ -57,9 +57,9 @@ func (c Command) install(ctx context.Context, d api.DatabaseResult, goal setup.I
 		if err != nil {
 			return err
 		}
-		d.Replicas, goal = stored.Replicas, setup.Existing
+		d.Replicas, goal = stored.Replicas, dbsetup.Existing
 	}
-	return installers[d.Target](ctx, setup.Instance{DatabaseResult: d, Goal: goal, Resizes: c.Connections > 0,
+	return installers[d.Target](ctx, dbsetup.Instance{DatabaseResult: d, Goal: goal, Resizes: c.Connections > 0,
 		Connections: cmp.Or(c.Connections, sizeConnections(status))})
 }
 
@@ -109,7 +109,7 @@ func (c Command) Extend(ctx context.Context, d api.DatabaseResult, name string) 
 		return err
 	}
 	for _, node := range slices.Sorted(maps.Keys(installers)) {
-		err = installers[node](ctx, setup.Instance{Goal: setup.Extended, Extension: name})
+		err = installers[node](ctx, dbsetup.Instance{Goal: dbsetup.Extended, Extension: name})
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (c Command) preload(ctx context.Context, d api.DatabaseResult, name string)
 		return err
 	}
 	d.Replicas = stored.Replicas
-	err = installers[d.Target](ctx, setup.Instance{DatabaseResult: d, Goal: setup.Preloaded, Extension: name})
+	err = installers[d.Target](ctx, dbsetup.Instance{DatabaseResult: d, Goal: dbsetup.Preloaded, Extension: name})
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (c Command) Upgrade(ctx context.Context, node string, all []api.Database) e
 	if err != nil && !c.Force {
 		return fmt.Errorf("nothing was changed: %w; correct that, or add -force", err)
 	}
-	err = installers[node](ctx, setup.Instance{Goal: setup.Upgraded})
+	err = installers[node](ctx, dbsetup.Instance{Goal: dbsetup.Upgraded})
 	for _, d := range all {
 		if err == nil {
 			err = c.AwaitService(ctx, api.DatabaseResult{Database: d, Target: node})
@@ -179,7 +179,7 @@ func (c Command) Try(ctx context.Context, r api.DatabaseRequest, dump io.Reader)
 	}
 	installers, err := c.Installers()
 	if err == nil && installers[d.Target] != nil {
-		err = installers[d.Target](ctx, setup.Instance{DatabaseResult: d, Goal: setup.ProgramsOnly})
+		err = installers[d.Target](ctx, dbsetup.Instance{DatabaseResult: d, Goal: dbsetup.ProgramsOnly})
 	}
 	if err != nil {
 		return err

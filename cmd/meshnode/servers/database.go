@@ -6,15 +6,16 @@ import (
 	"fmt"
 
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 )
 
 // ListInstallers returns, by node name, a function for each member that sets up a database there.
-func (c *Cluster) ListInstallers() (map[string]func(context.Context, setup.Instance) error, error) {
+func (c *Cluster) ListInstallers() (map[string]func(context.Context, dbsetup.Instance) error, error) {
 	members, err := c.requireMembers()
-	installers := make(map[string]func(context.Context, setup.Instance) error)
+	installers := make(map[string]func(context.Context, dbsetup.Instance) error)
 	for _, s := range members {
-		installers[s.Status.Node] = func(_ context.Context, in setup.Instance) error {
+		installers[s.Status.Node] = func(_ context.Context, in dbsetup.Instance) error {
 			return s.prefixError(runOnAgent(s, setup.SetUpDatabase, in))
 		}
 	}

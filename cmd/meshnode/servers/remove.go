@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/host/dns"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
@@ -158,7 +159,7 @@ func (r *Removal) Run(ctx context.Context) error {
 // stopReplicas keeps a server that has left from getting a primary, which no client would reach.
 func (r *Removal) stopReplicas(ctx context.Context, s *server) error {
 	if r.Status.Replication.Has(r.Node) {
-		err := runOnAgent(s, setup.SetDataAside, setup.Replica{})
+		err := runOnAgent(s, setup.SetDataAside, dbsetup.Replica{})
 		if err != nil {
 			return err
 		}
@@ -166,7 +167,7 @@ func (r *Removal) stopReplicas(ctx context.Context, s *server) error {
 	all, err := api.Ask(ctx, r.Client, api.OpDatabases, api.None{})
 	for _, d := range all {
 		if err == nil && d.Engine == spec.Redis && d.Replication.Has(r.Node) {
-			err = runOnAgent(s, setup.SetDataAside, setup.Replica{Database: api.DatabaseResult{Database: d}})
+			err = runOnAgent(s, setup.SetDataAside, dbsetup.Replica{Database: api.DatabaseResult{Database: d}})
 		}
 	}
 	return err

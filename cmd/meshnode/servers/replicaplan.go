@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
@@ -126,7 +126,7 @@ func checkUnused(all []api.Database, primary string, nodes []string) error {
 }
 
 // checkAlike refuses a standby that could not take the primary's place.
-func checkAlike(primary, standby setup.ReplicaFacts) error {
+func checkAlike(primary, standby dbsetup.ReplicaFacts) error {
 	for _, part := range slices.Sorted(maps.Keys(primary.Versions)) {
 		if primary.Versions[part] != standby.Versions[part] {
 			return fmt.Errorf("%s is %s there, and %s on the primary, which could damage the data; "+

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 )
 
@@ -48,9 +48,9 @@ func TestWorkingMemberStaysWhileAnotherIsBroken(t *testing.T) {
 }
 
 func TestUndoWithoutARecordNamesEveryRisk(t *testing.T) {
-	standby := setup.ReplicaFacts{IsMember: true, DataVersion: "15"}
-	primary := setup.ReplicaFacts{IsMember: true, DataVersion: "15", IsPrimary: true}
-	facts := map[string]setup.ReplicaFacts{"a": standby, "b": primary, "c": {}}
+	standby := dbsetup.ReplicaFacts{IsMember: true, DataVersion: "15"}
+	primary := dbsetup.ReplicaFacts{IsMember: true, DataVersion: "15", IsPrimary: true}
+	facts := map[string]dbsetup.ReplicaFacts{"a": standby, "b": primary, "c": {}}
 	for unused, want := range map[string]string{
 		"a":   "[b] []",
 		"b":   "[a] [a would go on, but is no primary and may lack the last writes b runs the primary, whose data would be moved aside]",

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 )
 
@@ -13,7 +14,7 @@ import (
 type replicaModel struct {
 	t         *testing.T
 	stored    api.ReplicaSet
-	facts     map[string]setup.ReplicaFacts
+	facts     map[string]dbsetup.ReplicaFacts
 	stepsLeft int
 }
 
@@ -52,14 +53,14 @@ func (m *replicaModel) runPlan(r *Replicator, plan []plannedStep) bool {
 	return true
 }
 
-func (m *replicaModel) applyStep(set api.ReplicaSet, step setup.ReplicaStep, node string) setup.ReplicaFacts {
+func (m *replicaModel) applyStep(set api.ReplicaSet, step setup.ReplicaStep, node string) dbsetup.ReplicaFacts {
 	f := m.facts[node]
 	switch step {
 	case setup.SetDataAside, setup.RunAlone:
 		if step == setup.SetDataAside && f.IsPrimary || m.stored.Has(node) && f.Member == m.stored.Find(node).Name {
 			m.t.Fatalf("%q has hit %s, which has the data or is a member", step, node)
 		}
-		return setup.ReplicaFacts{IsPrimary: f.IsPrimary}
+		return dbsetup.ReplicaFacts{IsPrimary: f.IsPrimary}
 	case setup.ConfigureReplica:
 		if f.Member != "" && f.Member != set.Find(node).Name {
 			m.t.Fatalf("%s still has the files of another attempt", node)
@@ -79,7 +80,7 @@ func TestReplicationIsInterruptedAfterEveryStep(t *testing.T) {
 	const whole = 100
 	first, second := []string{"a", "b", "c"}, []string{"a", "b", "d"}
 	for steps, hasEnded := 0, false; !hasEnded; steps++ {
-		m := &replicaModel{t: t, facts: map[string]setup.ReplicaFacts{"a": {IsPrimary: true}}}
+		m := &replicaModel{t: t, facts: map[string]dbsetup.ReplicaFacts{"a": {IsPrimary: true}}}
 		hasEnded = true
 		for _, nodes := range [][]string{first, second} {
 			hasEnded = m.replicate(nodes, steps) && hasEnded

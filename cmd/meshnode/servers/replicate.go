@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
@@ -30,7 +31,7 @@ type Replicator struct {
 	status  api.Status
 	client  *api.Client
 	servers map[string]*server // those with a login, by node
-	facts   map[string]setup.ReplicaFacts
+	facts   map[string]dbsetup.ReplicaFacts
 }
 
 func (r *Replicator) isRedis() bool { return r.Instance.Engine == spec.Redis }
@@ -62,7 +63,7 @@ func (r *Replicator) load(ctx context.Context) error {
 		return err
 	}
 	r.set, r.status, r.client = set, members[0].Status, members[0].newClient()
-	r.servers, r.facts = make(map[string]*server), make(map[string]setup.ReplicaFacts)
+	r.servers, r.facts = make(map[string]*server), make(map[string]dbsetup.ReplicaFacts)
 	for _, s := range members {
 		r.servers[s.Status.Node] = s
 	}
@@ -93,7 +94,7 @@ func (r *Replicator) forNodes(nodes []string, do func(node string, s *server) er
 func (r *Replicator) inspect(nodes ...string) error {
 	var mu sync.Mutex
 	return r.forNodes(nodes, func(node string, s *server) error {
-		facts, err := callAgent(s, setup.InspectReplica, setup.Replica{Database: r.redis})
+		facts, err := callAgent(s, setup.InspectReplica, dbsetup.Replica{Database: r.redis})
 		mu.Lock()
 		defer mu.Unlock()
 		r.facts[node] = facts
@@ -101,8 +102,8 @@ func (r *Replicator) inspect(nodes ...string) error {
 	})
 }
 
-func (r *Replicator) newRequest(node string) setup.Replica {
-	return setup.Replica{Set: r.set, Node: node, Version: r.facts[node].Versions["PostgreSQL"], Database: r.redis}
+func (r *Replicator) newRequest(node string) dbsetup.Replica {
+	return dbsetup.Replica{Set: r.set, Node: node, Version: r.facts[node].Versions["PostgreSQL"], Database: r.redis}
 }
 
 // newStep returns a function for runInOrder, which runs a step on several nodes at once.

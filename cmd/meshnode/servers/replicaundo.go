@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/servers/setup"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
 	"meshnode/node/portable/api"
 )
 
@@ -60,7 +61,7 @@ func (r *Replicator) undoUnrecorded() (node string, _ error) {
 }
 
 // planUnrecorded returns the members that stay, and each way in which writes could be left behind.
-func planUnrecorded(facts map[string]setup.ReplicaFacts, unused []string) (kept, risks []string) {
+func planUnrecorded(facts map[string]dbsetup.ReplicaFacts, unused []string) (kept, risks []string) {
 	nodes := slices.Sorted(maps.Keys(facts))
 	kept = slices.DeleteFunc(listExcept(nodes, unused...), func(node string) bool { return !facts[node].IsMember })
 	for _, node := range nodes {

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/servers/setup/dbsetup"
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/portable/api"
 )
 
@@ -36,11 +38,11 @@ const (
 	Upgrade       Call[api.None, api.None]         = "upgrade"
 	UpdateService Call[api.None, api.None]         = "update service"
 
-	Remove         Call[api.None, api.None]    = "remove"
-	Reboot         Call[api.None, api.None]    = "reboot"
-	ForgetCluster  Call[api.None, api.None]    = "forget cluster"
-	SetUpDatabase  Call[Instance, api.None]    = "set up database"
-	InspectReplica Call[Replica, ReplicaFacts] = "inspect replica"
+	Remove         Call[api.None, api.None]                    = "remove"
+	Reboot         Call[api.None, api.None]                    = "reboot"
+	ForgetCluster  Call[api.None, api.None]                    = "forget cluster"
+	SetUpDatabase  Call[dbsetup.Instance, api.None]            = "set up database"
+	InspectReplica Call[dbsetup.Replica, dbsetup.ReplicaFacts] = "inspect replica"
 	// DialNode connects the call's stream to the node's socket.
 	DialNode Call[api.None, api.None] = "dial node"
 )
@@ -134,8 +136,8 @@ func (m Machine) newHandlers() handlers {
 func (m Machine) ServeAgent(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	m.probeListener = &probeListener{}
-	defer m.probeListener.close()
+	m.probeListener = &system.HeldPorts{}
+	defer m.probeListener.Close()
 	connected, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	return connect.ServeRelay(ctx, in, out, func(context.Context) (net.Conn, error) {
@@ -155,7 +157,7 @@ func (m Machine) serveCall(ctx context.Context, stream net.Conn) {
 	if json.NewDecoder(io.LimitReader(stream, maxCallBytes)).Decode(&request) != nil {
 		return
 	}
-	m.Report = func(note string) { _ = sendMessage(stream, message{Note: note}, nil) }
+	m.System.Report = func(note string) { _ = sendMessage(stream, message{Note: note}, nil) }
 	var result any
 	err := fmt.Errorf("the program for servers does not know %q; install meshnode again", request.Call)
 	if request.Call == string(DialNode) {

@@ -5,6 +5,6 @@
 //
 // Errors: complete sentences for the operator, without the server's name.
 //
-// Read machine.go, agent.go, facts.go, service.go, then variables.go, packages.go, probe.go and firewall.go. For databases: database.go,
-// then replica.go for PostgreSQL's replicas, and redisreplica.go for those of Redis.
+// Read machine.go, agent.go, facts.go, service.go, then variables.go, packages.go, probe.go and firewall.go. database.go passes the calls
+// for databases on to package dbsetup. Both run programs through package system.
 package setup

@@ -5,16 +5,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
 
 	"meshnode/cmd/meshnode/local"
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/cmd/meshnode/servers/systemd"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
@@ -53,7 +52,7 @@ func (m Machine) gatherFacts(ctx context.Context, _ api.None) (f Facts, err erro
 		f.Key = cmp.Or(strings.TrimSpace(string(stored)), f.Variables["key"])
 		former, _ := os.ReadFile(filepath.Join(m.DataDir, keyFile+".former")) // absent before the first rotation
 		f.FormerKeys, f.IsRemoved = strings.Fields(string(former)), stat.Exists(filepath.Join(m.DataDir, config.RemovedFile))
-		synchronized, _ := m.runCommand(ctx, "timedatectl", "show", "--value", "--property=NTPSynchronized") // unknown counts as no
+		synchronized, _ := m.System.Run(ctx, "timedatectl", "show", "--value", "--property=NTPSynchronized") // unknown counts as no
 		f.Time, f.ClockSynced = time.Now(), synchronized == "yes"
 		f.IsRebooting = stat.Exists(rebootMark)
 		f.Hostname, err = os.Hostname()
@@ -86,49 +85,31 @@ func (m Machine) findBlockers(ctx context.Context) (found []string) {
 	if !stat.Exists("/run/systemd/system") {
 		found = append(found, "it does not use systemd; have its init system run: meshnode -isolate -join ADDRESS")
 	}
-	if len(listMissingPackages()) > 0 && lookSystemPath("apt-get")+lookSystemPath("dnf") == "" {
+	if len(listMissingPackages()) > 0 && system.LookPath("apt-get")+system.LookPath("dnf") == "" {
 		found = append(found, "it has neither apt nor dnf; install Node.js with npm there first")
 	}
-	if lookSystemPath("useradd") == "" {
+	if system.LookPath("useradd") == "" {
 		found = append(found, "it has no useradd; install the package passwd or shadow-utils there first")
 	}
 	return found
 }
 
-var (
-	portOwnerPattern   = regexp.MustCompile(`"([^"]+)",pid=(\d+)`)
-	systemdUnitPattern = regexp.MustCompile(`(?m)/system\.slice/([\w@.-]+)\.service$`)
-)
-
 // checkPorts returns a message for each of the TCP ports that is already in use.
 func (m Machine) checkPorts(ctx context.Context, ports []string) (inUse []string, _ error) {
 	for _, port := range ports {
-		l, err := listenTCP(ctx, ":"+port)
+		l, err := system.ListenTCP(ctx, ":"+port)
 		if err == nil {
 			l.Close()
 		} else if errors.Is(err, syscall.EADDRINUSE) {
-			inUse = append(inUse, m.describePortOwner(ctx, port))
+			inUse = append(inUse, m.System.DescribePortOwner(ctx, port))
 		}
 	}
 	return inUse, nil
 }
 
-func (m Machine) describePortOwner(ctx context.Context, port string) string {
-	sockets, _ := m.runCommand(ctx, "ss", "-Hltunp", "sport = :"+port) // on failure, the owner is reported as unknown
-	owner := portOwnerPattern.FindStringSubmatch(sockets)
-	if owner == nil {
-		return "another program holds port " + port + "; stop it"
-	}
-	cgroups, _ := os.ReadFile("/proc/" + owner[2] + "/cgroup")
-	if unit := systemdUnitPattern.FindSubmatch(cgroups); unit != nil && strings.HasPrefix(string(unit[1]), owner[1]) {
-		return fmt.Sprintf("%s holds port %s; to stop it, run there: systemctl disable --now %s", owner[1], port, unit[1])
-	}
-	return fmt.Sprintf("%s (process %s) holds port %s; stop it", owner[1], owner[2], port)
-}
-
 // runDiagnostics runs the "meshnode doctor" checks for a node configured with v. Given the key, it also tests UDP to running nodes.
 func (m Machine) runDiagnostics(ctx context.Context, v Variables) ([]api.Check, error) {
-	m.probeListener.close()
+	m.probeListener.Close()
 	settings, _, err := config.Load([]string{"-data-dir", m.DataDir}, v.Environ())
 	if err != nil {
 		return nil, err

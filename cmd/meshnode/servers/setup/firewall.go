@@ -46,16 +46,16 @@ type Rules struct {
 
 func (m Machine) planRules(ctx context.Context, a Access) (Rules, error) {
 	// If a tool is missing or disabled, its command fails or prints other output.
-	if status, _ := m.runCommand(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
+	if status, _ := m.System.Run(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
 		return planUFW(a, status), nil
 	}
-	if _, err := m.runCommand(ctx, "firewall-cmd", "--state"); err == nil {
+	if _, err := m.System.Run(ctx, "firewall-cmd", "--state"); err == nil {
 		return m.planFirewalld(ctx, a), nil
 	}
-	if chains, err := m.runCommand(ctx, "nft", "--json", "list", "chains"); err == nil {
+	if chains, err := m.System.Run(ctx, "nft", "--json", "list", "chains"); err == nil {
 		return planNftables(a, chains)
 	}
-	if rules, _ := m.runCommand(ctx, "iptables", "-S", "INPUT"); rules != "" && rules != "-P INPUT ACCEPT" {
+	if rules, _ := m.System.Run(ctx, "iptables", "-S", "INPUT"); rules != "" && rules != "-P INPUT ACCEPT" {
 		return planIptables(a), nil
 	}
 	return Rules{}, nil
@@ -66,7 +66,7 @@ func (m Machine) openFirewall(ctx context.Context, a Access) error {
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, rules.Commands...)
+	return m.System.RunAll(ctx, rules.Commands...)
 }
 
 func (r *Rules) add(format string, args ...any) {
@@ -109,7 +109,7 @@ func (m Machine) planFirewalld(ctx context.Context, a Access) Rules {
 				byIPVersion(peer, "ipv4", "ipv6"), peer, a.formatPorts("-"), protocol))
 		}
 	}
-	zone, _ := m.runCommand(ctx, "firewall-cmd", "--list-all") // on failure, all ports count as closed
+	zone, _ := m.System.Run(ctx, "firewall-cmd", "--list-all") // on failure, all ports count as closed
 	open, services := strings.Fields(zone), map[string]string{"80": "http", "443": "https"}
 	for _, port := range a.SitePorts {
 		if !slices.Contains(open, port+"/tcp") && !slices.Contains(open, services[port]) {

@@ -5,10 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"meshnode/cmd/meshnode/servers/setup/system"
 )
 
 func TestDNFGetsItsNewestStream(t *testing.T) {
-	if lookSystemPath("dnf") != "" {
+	if system.LookPath("dnf") != "" {
 		t.Skip("needs a machine without the real dnf")
 	}
 	dir := t.TempDir()

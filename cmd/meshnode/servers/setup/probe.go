@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/portable/api"
 )
 
@@ -29,43 +30,18 @@ type ProbeResult struct {
 	ReachesSSH bool `json:"reaches_ssh"`
 }
 
-// probeListener holds the peer port open until the node needs it. Closing a nil probeListener is a no-op.
-type probeListener struct {
-	mu      sync.Mutex
-	sockets []io.Closer
-}
-
-func (l *probeListener) close() {
-	if l == nil {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range l.sockets {
-		s.Close()
-	}
-}
-
-func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
-	var config net.ListenConfig
-	config.SetMultipathTCP(false)
-	return config.Listen(ctx, "tcp", addr)
-}
-
 func (m Machine) listenForProbes(ctx context.Context, t Target) (none api.None, _ error) {
 	port := fmt.Sprint(t.Addr.Port())
-	tcp, err := listenTCP(ctx, ":"+port)
+	tcp, err := system.ListenTCP(ctx, ":"+port)
 	if err != nil {
-		return none, errors.New(m.describePortOwner(ctx, port) + ", or choose another port with -bind")
+		return none, errors.New(m.System.DescribePortOwner(ctx, port) + ", or choose another port with -bind")
 	}
 	udp, err := net.ListenPacket("udp", ":"+port)
 	if err != nil {
 		tcp.Close()
-		return none, errors.New(m.describePortOwner(ctx, port) + ", or choose another port with -bind")
+		return none, errors.New(m.System.DescribePortOwner(ctx, port) + ", or choose another port with -bind")
 	}
-	m.probeListener.mu.Lock()
-	defer m.probeListener.mu.Unlock()
-	m.probeListener.sockets = append(m.probeListener.sockets, tcp, udp)
+	m.probeListener.Add(tcp, udp)
 	go func() {
 		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
 			_, _ = io.WriteString(conn, t.Token) // the prober detects a failed write

@@ -16,5 +16,5 @@ func (m Machine) reboot(ctx context.Context, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, []string{"systemctl", "reboot", "--no-block"})
+	return m.System.RunAll(ctx, []string{"systemctl", "reboot", "--no-block"})
 }

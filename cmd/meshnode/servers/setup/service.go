@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/config"
@@ -27,14 +28,8 @@ func systemctlArgs(args ...string) []string {
 	return slices.Concat([]string{"systemctl"}, args, []string{"meshnode.service"})
 }
 
-// readProperty returns a systemd property of the service, or "" if there is no service.
-func (m Machine) readProperty(ctx context.Context, name string) string {
-	value, _ := m.runCommand(ctx, "systemctl", "show", "--value", "--property="+name, "meshnode.service")
-	return value
-}
-
 func (m Machine) findServiceProgram(ctx context.Context) string {
-	_, rest, _ := strings.Cut(m.readProperty(ctx, "ExecStart"), "path=")
+	_, rest, _ := strings.Cut(m.System.ReadProperty(ctx, "ExecStart"), "path=")
 	path, _, _ := strings.Cut(rest, " ; ")
 	return path
 }
@@ -62,7 +57,7 @@ func copyProgram(from, to string) error {
 
 // startService installs the binary and its service and waits for the node. An existing unit, such as a package's, is kept.
 func (m Machine) startService(ctx context.Context, v Variables) error {
-	m.probeListener.close()
+	m.probeListener.Close()
 	if m.fetchStatus(ctx).Cluster != "" { // the node joined after the machine was inspected
 		return nil
 	}
@@ -80,7 +75,7 @@ func (m Machine) startService(ctx context.Context, v Variables) error {
 		err = cmp.Or(copyProgram(source, program), v.writeTo(m.EnvFile), m.updateService(ctx, api.None{}))
 	}
 	if err == nil {
-		err = m.runCommands(ctx, commands...)
+		err = m.System.RunAll(ctx, commands...)
 	}
 	if err != nil {
 		return err
@@ -105,8 +100,9 @@ func (m Machine) awaitCluster(ctx context.Context) error {
 	if m.awaitStatus(ctx, func(status api.Status) bool { return status.Cluster != "" && status.Quorum }) {
 		return nil
 	}
-	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT=meshnode.service") // best effort
-	return fmt.Errorf("the node has not joined a cluster yet, and goes on trying (%s); run there: meshnode doctor", joinLastLines(log))
+	log, _ := m.System.Run(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT=meshnode.service") // best effort
+	return fmt.Errorf("the node has not joined a cluster yet, and goes on trying (%s); run there: meshnode doctor",
+		system.JoinLastLines(log))
 }
 
 // grantSocket chowns a root-owned node socket to uid, so commands need no sudo, even after restarts. It reports whether uid owns it.
@@ -132,7 +128,7 @@ func (m Machine) upgradeNode(ctx context.Context, _ api.None) error {
 	}
 	self, err := os.Executable()
 	if err = cmp.Or(err, copyProgram(m.Program, program)); err == nil {
-		_, err = m.runCommand(ctx, self, "upgrade", "-addr", m.socketPath(), program)
+		_, err = m.System.Run(ctx, self, "upgrade", "-addr", m.socketPath(), program)
 	}
 	if err != nil {
 		return errors.Join(err, os.Rename(previous, program))
@@ -142,7 +138,7 @@ func (m Machine) upgradeNode(ctx context.Context, _ api.None) error {
 	}
 	return errors.Join(
 		errors.New("the new program does not stay up, so the service restarts with the previous one; see there: journalctl -u meshnode"),
-		os.Rename(previous, program), m.runCommands(ctx, systemctlArgs("restart", "--no-block")))
+		os.Rename(previous, program), m.System.RunAll(ctx, systemctlArgs("restart", "--no-block")))
 }
 
 // updateService never restarts the service, which would stop the server's workers.
@@ -151,7 +147,7 @@ func (m Machine) updateService(ctx context.Context, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(m.maskStockUnits(ctx), m.runCommands(ctx, []string{"systemctl", "daemon-reload"}))
+	return errors.Join(m.databases().MaskStockUnits(ctx), m.System.RunAll(ctx, []string{"systemctl", "daemon-reload"}))
 }
 
 func hasStayedUp(status api.Status) bool {
@@ -161,16 +157,16 @@ func hasStayedUp(status api.Status) bool {
 
 // removeFromCluster takes this server out of its cluster. Apps' shared files and logs stay on disk.
 func (m Machine) removeFromCluster(ctx context.Context, _ api.None) error {
-	if err := m.runCommands(ctx, systemctlArgs("disable")); err != nil {
+	if err := m.System.RunAll(ctx, systemctlArgs("disable")); err != nil {
 		return err
 	}
 	if node := m.fetchStatus(ctx).Node; node != "" {
 		// With -node, the node stays out of the cluster; without it, systemd would start the node again.
-		if _, err := m.runCommand(ctx, m.Program, "leave", "-yes", "-addr", m.socketPath(), "-node", node); err != nil {
-			return errors.Join(err, m.runCommands(ctx, systemctlArgs("enable")))
+		if _, err := m.System.Run(ctx, m.Program, "leave", "-yes", "-addr", m.socketPath(), "-node", node); err != nil {
+			return errors.Join(err, m.System.RunAll(ctx, systemctlArgs("enable")))
 		}
 	}
-	if err := m.runCommands(ctx, systemctlArgs("stop")); err != nil || m.hasState() {
+	if err := m.System.RunAll(ctx, systemctlArgs("stop")); err != nil || m.hasState() {
 		return err
 	}
 	return cmp.Or(Variables{"key": ""}.writeTo(m.EnvFile), os.RemoveAll(filepath.Join(m.DataDir, keyFile)))
@@ -179,7 +175,7 @@ func (m Machine) removeFromCluster(ctx context.Context, _ api.None) error {
 // forgetCluster stops the node, and moves its identity, configuration and key aside. Apps' shared files and logs stay.
 func (m Machine) forgetCluster(ctx context.Context, _ api.None) error {
 	aside := filepath.Join(m.DataDir, time.Now().UTC().Format("former-2006-01-02T150405"))
-	err := m.runCommands(ctx, systemctlArgs("disable", "--now"))
+	err := m.System.RunAll(ctx, systemctlArgs("disable", "--now"))
 	if err == nil {
 		err = os.MkdirAll(aside, 0o700)
 	}

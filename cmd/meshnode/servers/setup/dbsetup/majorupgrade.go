@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
@@ -19,7 +20,7 @@ const (
 	upgradeResult = upgradeFolder + "/result" // the draft, once it is whole
 )
 
-func (m Machine) upgradePostgres(ctx context.Context) error {
+func (m Manager) upgradePostgres(ctx context.Context) error {
 	if stat.MayExist(patroniDropIn) {
 		return errors.New("replicas cannot change their major version; first run: meshnode db replicate postgres -undo")
 	}
@@ -35,7 +36,7 @@ func (m Machine) upgradePostgres(ctx context.Context) error {
 		return err
 	}
 	if findPostgres() == formatProgramFolder(version) {
-		m.Report("PostgreSQL " + version + " is the newest that this system has")
+		m.System.Report("PostgreSQL " + version + " is the newest that this system has")
 		return m.startInstance(ctx, newPostgresInstance())
 	}
 	err = m.checkUpgradable(ctx, version)
@@ -46,7 +47,7 @@ func (m Machine) upgradePostgres(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.Report("copying the data for PostgreSQL " + findNewestVersion() + "; the databases are down meanwhile")
+	m.System.Report("copying the data for PostgreSQL " + findNewestVersion() + "; the databases are down meanwhile")
 	announceRestart(postgresUnit)
 	err = m.draftUpgrade(ctx, version)
 	if err != nil {
@@ -59,32 +60,32 @@ func (m Machine) upgradePostgres(ctx context.Context) error {
 		m.removeUpgradeFolder(ctx)
 		return errors.Join(err, m.startInstance(ctx, newPostgresInstance()))
 	}
-	m.Report("the data of version " + version + " is kept; to free the space, delete " + aside)
+	m.System.Report("the data of version " + version + " is kept; to free the space, delete " + aside)
 	return m.switchToUpgrade(ctx)
 }
 
 // installNextPostgres also installs the successor of each extension's package, where there is one. pg_upgrade names any other.
-func (m Machine) installNextPostgres(ctx context.Context, version string) error {
+func (m Manager) installNextPostgres(ctx context.Context, version string) error {
 	major, err := m.findCandidate(ctx, "postgresql")
 	if err != nil || fmt.Sprint(major) <= version {
 		return err
 	}
-	m.Report(fmt.Sprint("installing postgresql-", major))
+	m.System.Report(fmt.Sprint("installing postgresql-", major))
 	err = m.installPostgres(ctx, major)
 	if err != nil {
 		return err
 	}
-	known, _ := m.runCommand(ctx, "dpkg-query", "-Wf", "${db:Status-Status} ${Package}\n", "postgresql-"+version+"-*")
+	known, _ := m.System.Run(ctx, "dpkg-query", "-Wf", "${db:Status-Status} ${Package}\n", "postgresql-"+version+"-*")
 	for line := range strings.Lines(known) {
 		name, isInstalled := strings.CutPrefix(strings.TrimSpace(line), "installed postgresql-"+version+"-")
 		if isInstalled && m.installPackage(ctx, fmt.Sprint("postgresql-", major, "-", name)) != nil {
-			m.Report(fmt.Sprintf("warning: apt has no postgresql-%d-%s", major, name))
+			m.System.Report(fmt.Sprintf("warning: apt has no postgresql-%d-%s", major, name))
 		}
 	}
 	return nil
 }
 
-func (m Machine) checkUpgradable(ctx context.Context, version string) error {
+func (m Manager) checkUpgradable(ctx context.Context, version string) error {
 	const spareMiB = 512
 	if !stat.Exists(formatProgramFolder(version) + "/postgres") {
 		return fmt.Errorf("the data needs postgresql-%s, which was removed; install it again from the former release and repeat the "+
@@ -92,7 +93,7 @@ func (m Machine) checkUpgradable(ctx context.Context, version string) error {
 	}
 	m.removeUpgradeFolder(ctx)
 	var needed uint64
-	size, err := m.runCommand(ctx, "du", "-sm", postgresFolder+"/base")
+	size, err := m.System.Run(ctx, "du", "-sm", postgresFolder+"/base")
 	_, _ = fmt.Sscan(size, &needed) // du prints its sum also if a file has vanished
 	if needed == 0 {
 		return err
@@ -109,61 +110,61 @@ func formatAsPostgres(program string, args ...string) []string {
 }
 
 // removeUpgradeFolder also ends the server that an interrupted attempt has left.
-func (m Machine) removeUpgradeFolder(ctx context.Context) {
+func (m Manager) removeUpgradeFolder(ctx context.Context) {
 	if stat.Exists(upgradeDraft + "/postmaster.pid") {
-		_ = m.runCommands(ctx, formatAsPostgres("pg_ctl", "stop", "-D", upgradeDraft, "-m", "immediate")) // it need not run
+		_ = m.System.RunAll(ctx, formatAsPostgres("pg_ctl", "stop", "-D", upgradeDraft, "-m", "immediate")) // it need not run
 	}
 	_ = os.RemoveAll(upgradeFolder) // the next attempt reports what is in its way
 }
 
-func (m Machine) draftUpgrade(ctx context.Context, version string) error {
-	err := m.runCommands(ctx, formatMakeFolder(upgradeFolder), formatInitdb(upgradeDraft), []string{"systemctl", "stop", postgresUnit})
+func (m Manager) draftUpgrade(ctx context.Context, version string) error {
+	err := m.System.RunAll(ctx, formatMakeFolder(upgradeFolder), formatInitdb(upgradeDraft), []string{"systemctl", "stop", postgresUnit})
 	if err != nil {
 		return err
 	}
 	stopLeftover := func() { // a killed pg_upgrade leaves its server running
-		_ = m.runCommands(ctx, formatAsPostgres("pg_ctl", "stop", "-D", postgresFolder, "-m", "fast")) // usually there is none
+		_ = m.System.RunAll(ctx, formatAsPostgres("pg_ctl", "stop", "-D", postgresFolder, "-m", "fast")) // usually there is none
 	}
 	stopLeftover()
 	defer stopLeftover()
 	for _, name := range []string{"postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf", certificateFile} {
 		if err == nil && stat.MayExist(filepath.Join(postgresFolder, name)) {
-			err = m.runCommands(ctx, []string{"cp", "-a", filepath.Join(postgresFolder, name), upgradeDraft})
+			err = m.System.RunAll(ctx, []string{"cp", "-a", filepath.Join(postgresFolder, name), upgradeDraft})
 		}
 	}
 	if err != nil {
 		return err
 	}
-	err = m.runCommands(ctx, formatAsPostgres("pg_upgrade", "--old-bindir", formatProgramFolder(version), "--old-datadir", postgresFolder,
+	err = m.System.RunAll(ctx, formatAsPostgres("pg_upgrade", "--old-bindir", formatProgramFolder(version), "--old-datadir", postgresFolder,
 		"--new-datadir", upgradeDraft))
 	if err != nil {
 		findings, _ := filepath.Glob(upgradeDraft + "/pg_upgrade_output.d/*/*.txt") // the pattern is valid
 		for _, path := range findings {
 			text, _ := os.ReadFile(path) // pg_upgrade's own message remains
-			err = fmt.Errorf("%w; %s: %s", err, filepath.Base(path), joinLastLines(string(text)))
+			err = fmt.Errorf("%w; %s: %s", err, filepath.Base(path), system.JoinLastLines(string(text)))
 		}
 		return err
 	}
 	options := "-c listen_addresses= -c unix_socket_directories=" + upgradeFolder
-	err = m.runCommands(ctx, formatAsPostgres("pg_ctl", "start", "-D", upgradeDraft, "-l", "log", "-o", options))
+	err = m.System.RunAll(ctx, formatAsPostgres("pg_ctl", "start", "-D", upgradeDraft, "-l", "log", "-o", options))
 	if err == nil {
 		err = m.renewIndexes(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, formatAsPostgres("pg_ctl", "stop", "-t", "3600", "-D", upgradeDraft),
+	return m.System.RunAll(ctx, formatAsPostgres("pg_ctl", "stop", "-t", "3600", "-D", upgradeDraft),
 		[]string{"mv", "-T", upgradeDraft, upgradeResult})
 }
 
 // renewIndexes is needed because a newer system sorts text differently. pg_upgrade also leaves the statistics behind.
-func (m Machine) renewIndexes(ctx context.Context) error {
+func (m Manager) renewIndexes(ctx context.Context) error {
 	formatClient := func(program string, args ...string) []string {
 		return formatAsPostgres(program, append([]string{"-h", upgradeFolder, "-p", fmt.Sprint(spec.PostgresPort)}, args...)...)
 	}
 	list := formatClient("psql", "-XAt", "-c",
 		"select datname from pg_database where datallowconn and datcollversion <> pg_database_collation_actual_version(oid)")
-	outdated, err := m.runCommand(ctx, list[0], list[1:]...)
+	outdated, err := m.System.Run(ctx, list[0], list[1:]...)
 	if err != nil {
 		return err
 	}
@@ -175,7 +176,7 @@ func (m Machine) renewIndexes(ctx context.Context) error {
 	}
 	for _, command := range append(commands, formatClient("vacuumdb", "--all", "--analyze-only")) {
 		// A project's own settings must not hinder this.
-		err = m.runCommands(ctx,
+		err = m.System.RunAll(ctx,
 			append([]string{"env", "PGOPTIONS=-c statement_timeout=0 -c default_transaction_read_only=off -c role=none"},
 				command...))
 		if err != nil {
@@ -185,8 +186,8 @@ func (m Machine) renewIndexes(ctx context.Context) error {
 	return nil
 }
 
-func (m Machine) switchToUpgrade(ctx context.Context) error {
-	err := m.runCommands(ctx, []string{"mv", "-T", upgradeResult, postgresFolder}, []string{"sync", spec.DatabasesFolder})
+func (m Manager) switchToUpgrade(ctx context.Context) error {
+	err := m.System.RunAll(ctx, []string{"mv", "-T", upgradeResult, postgresFolder}, []string{"sync", spec.DatabasesFolder})
 	if err != nil {
 		return err
 	}

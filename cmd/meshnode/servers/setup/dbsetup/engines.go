@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
@@ -34,8 +35,8 @@ func findNewestVersion() string { return filepath.Base(filepath.Dir(findPostgres
 var candidatePattern = regexp.MustCompile(`Candidate: (?:\d+:)?(\d+)`)
 
 // installEngine keeps the packages from starting an instance of their own. A package that is installed stays as it is.
-func (m Machine) installEngine(ctx context.Context, engine spec.Engine) error {
-	if lookSystemPath("apt-get") == "" || !stat.Exists("/run/systemd/system") {
+func (m Manager) installEngine(ctx context.Context, engine spec.Engine) error {
+	if system.LookPath("apt-get") == "" || !stat.Exists("/run/systemd/system") {
 		return errOtherSystem
 	}
 	if engine == spec.Redis && stat.Exists(spec.RedisProgram) || engine == spec.Postgres && findPostgres() >= "/usr/lib/postgresql/15" {
@@ -45,7 +46,7 @@ func (m Machine) installEngine(ctx context.Context, engine spec.Engine) error {
 	if engine == spec.Redis {
 		name, oldest = "redis-server", 7
 	}
-	m.Report("installing " + name)
+	m.System.Report("installing " + name)
 	major, err := m.findCandidate(ctx, name)
 	switch {
 	case err != nil:
@@ -59,18 +60,18 @@ func (m Machine) installEngine(ctx context.Context, engine spec.Engine) error {
 }
 
 // findCandidate returns the major version that apt would install.
-func (m Machine) findCandidate(ctx context.Context, name string) (major int, _ error) {
-	updateErr := m.runApt(ctx, "update") // a single unreachable repository fails it
-	policy, _ := m.runCommand(ctx, "apt-cache", "policy", name)
+func (m Manager) findCandidate(ctx context.Context, name string) (major int, _ error) {
+	updateErr := m.System.RunApt(ctx, "update") // a single unreachable repository fails it
+	policy, _ := m.System.Run(ctx, "apt-cache", "policy", name)
 	match := candidatePattern.FindStringSubmatch(policy)
-	if match == nil || errors.Is(updateErr, errLocked) {
+	if match == nil || errors.Is(updateErr, system.ErrAptLocked) {
 		return 0, cmp.Or(updateErr, fmt.Errorf("apt has no package %s; check its sources", name))
 	}
 	return strconv.Atoi(match[1])
 }
 
 // installExtension serves the version of the data, and that of the trial restores.
-func (m Machine) installExtension(ctx context.Context, name string) error {
+func (m Manager) installExtension(ctx context.Context, name string) error {
 	if findPostgres() == "" {
 		return nil
 	}
@@ -85,7 +86,7 @@ func (m Machine) installExtension(ctx context.Context, name string) error {
 		if err != nil {
 			return fmt.Errorf("the extension %s is not installed: %w, or install the extension by hand", name, err)
 		}
-		m.Report("installing " + packageName)
+		m.System.Report("installing " + packageName)
 		err = m.installPackage(ctx, packageName)
 		if err != nil {
 			return err
@@ -94,12 +95,12 @@ func (m Machine) installExtension(ctx context.Context, name string) error {
 	return nil
 }
 
-func (m Machine) installPackage(ctx context.Context, names ...string) error {
-	return m.runApt(ctx, append([]string{"install", "-y", "--no-install-recommends", "--no-remove"}, names...)...)
+func (m Manager) installPackage(ctx context.Context, names ...string) error {
+	return m.System.RunApt(ctx, append([]string{"install", "-y", "--no-install-recommends", "--no-remove"}, names...)...)
 }
 
 // installPostgres names the version, so that an upgrade of the system neither removes it nor adds another.
-func (m Machine) installPostgres(ctx context.Context, major int) error {
+func (m Manager) installPostgres(ctx context.Context, major int) error {
 	const setting = "/etc/postgresql-common/createcluster.d/meshnode.conf"
 	err := cmp.Or(os.MkdirAll(filepath.Dir(setting), 0o755), writeSetting(setting, "create_main_cluster = false\n"))
 	if err == nil {
@@ -112,26 +113,26 @@ func (m Machine) installPostgres(ctx context.Context, major int) error {
 }
 
 // installWithoutUnit masks the named unit of the packages for good, because their updates start a disabled one too.
-func (m Machine) installWithoutUnit(ctx context.Context, name string, packages ...string) error {
-	err := m.runCommands(ctx, []string{"systemctl", "mask", name})
+func (m Manager) installWithoutUnit(ctx context.Context, name string, packages ...string) error {
+	err := m.System.RunAll(ctx, []string{"systemctl", "mask", name})
 	if err != nil {
 		return err
 	}
 	return m.installPackage(ctx, packages...)
 }
 
-// maskStockUnits is for a server on which an earlier release has only disabled them. One that has stored something is the operator's.
-func (m Machine) maskStockUnits(ctx context.Context) error {
+// MaskStockUnits is for a server on which an earlier release has only disabled them. One that has stored something is the operator's.
+func (m Manager) MaskStockUnits(ctx context.Context) error {
 	if !stat.Exists(spec.DatabasesFolder) && !stat.Exists(filepath.Join(m.DataDir, "databases")) {
 		return nil
 	}
 	for unit, folder := range map[string]string{"redis-server": "/var/lib/redis", "etcd": "/var/lib/etcd/default"} {
-		state, _ := m.runCommand(ctx, "systemctl", "show", "--value", "--property=ActiveState,UnitFileState", unit)
+		state, _ := m.System.Run(ctx, "systemctl", "show", "--value", "--property=ActiveState,UnitFileState", unit)
 		files, _ := os.ReadDir(folder)
 		if state != "inactive\ndisabled" || len(files) > 0 {
 			continue
 		}
-		err := m.runCommands(ctx, []string{"systemctl", "mask", unit})
+		err := m.System.RunAll(ctx, []string{"systemctl", "mask", unit})
 		if err != nil {
 			return err
 		}

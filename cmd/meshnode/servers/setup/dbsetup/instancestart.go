@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
@@ -27,7 +28,7 @@ var errKeepsFailing = errors.New("it ends at each start")
 const certificateFile = "server.pem"
 
 // startOrReplace sets a folder aside only if the operator has asked for it, and neither time nor room can help.
-func (m Machine) startOrReplace(ctx context.Context, in Instance) error {
+func (m Manager) startOrReplace(ctx context.Context, in Instance) error {
 	const leastFreeMiB = 64
 	err := m.startInstance(ctx, in)
 	switch {
@@ -40,11 +41,11 @@ func (m Machine) startOrReplace(ctx context.Context, in Instance) error {
 			describeRepair(in), api.FormatDatabaseCommand("restore", in.DatabaseID))
 	}
 	aside := nameAside(in.Folder())
-	err = m.runCommands(ctx, []string{"systemctl", "stop", in.Unit()}, []string{"mv", "-T", in.Folder(), aside})
+	err = m.System.RunAll(ctx, []string{"systemctl", "stop", in.Unit()}, []string{"mv", "-T", in.Folder(), aside})
 	if err != nil {
 		return err
 	}
-	m.Report("the folder that does not start is kept as " + aside + "; each database in it needs a restore")
+	m.System.Report("the folder that does not start is kept as " + aside + "; each database in it needs a restore")
 	err = m.initializeFolder(ctx, in)
 	if err != nil {
 		return err
@@ -98,7 +99,7 @@ func checkPostgresPrograms() error {
 	return nil
 }
 
-func (m Machine) startInstance(ctx context.Context, in Instance) error {
+func (m Manager) startInstance(ctx context.Context, in Instance) error {
 	if in.Engine == spec.Postgres {
 		err := checkPostgresPrograms()
 		if err != nil {
@@ -112,7 +113,7 @@ func (m Machine) startInstance(ctx context.Context, in Instance) error {
 		action, err = "restart", appendSetting(in.SettingsFile(), formatConnections(in))
 	}
 	if err == nil {
-		err = m.runCommands(ctx, []string{"systemctl", "enable", in.Unit()}, []string{"systemctl", action, in.Unit()})
+		err = m.System.RunAll(ctx, []string{"systemctl", "enable", in.Unit()}, []string{"systemctl", action, in.Unit()})
 	}
 	if err == nil {
 		err = m.awaitInstance(ctx, in)
@@ -123,10 +124,10 @@ func (m Machine) startInstance(ctx context.Context, in Instance) error {
 	return m.offerTLS(ctx, in)
 }
 
-func (m Machine) awaitInstance(ctx context.Context, in Instance) error {
+func (m Manager) awaitInstance(ctx context.Context, in Instance) error {
 	const failures = 3
 	countRestarts := func() int {
-		text, _ := m.runCommand(ctx, "systemctl", "show", "--value", "--property=NRestarts", in.Unit())
+		text, _ := m.System.Run(ctx, "systemctl", "show", "--value", "--property=NRestarts", in.Unit())
 		n, _ := strconv.Atoi(text) // 0 if systemd does not tell
 		return n
 	}
@@ -140,15 +141,15 @@ func (m Machine) awaitInstance(ctx context.Context, in Instance) error {
 			break
 		}
 	}
-	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT="+in.Unit()+".service") // best effort
-	return fmt.Errorf("%s has not started: %w (%s); see there: journalctl -u %[1]s", in.Unit(), cause, joinLastLines(log))
+	log, _ := m.System.Run(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT="+in.Unit()+".service") // best effort
+	return fmt.Errorf("%s has not started: %w (%s); see there: journalctl -u %[1]s", in.Unit(), cause, system.JoinLastLines(log))
 }
 
-func (m Machine) isAccepting(ctx context.Context, in Instance) bool {
+func (m Manager) isAccepting(ctx context.Context, in Instance) bool {
 	if in.Engine == spec.Redis {
 		return hasRedisLoaded(ctx, in)
 	}
-	_, err := m.runCommand(ctx, filepath.Join(findPostgres(), "pg_isready"), "-U", "postgres", "-h", spec.PostgresSocketFolder,
+	_, err := m.System.Run(ctx, filepath.Join(findPostgres(), "pg_isready"), "-U", "postgres", "-h", spec.PostgresSocketFolder,
 		"-p", fmt.Sprint(spec.PostgresPort))
 	return err == nil
 }
@@ -170,7 +171,7 @@ func hasRedisLoaded(ctx context.Context, in Instance) bool {
 var sslSettingRE = regexp.MustCompile(`(?m)^\s*ssl\s*=`)
 
 // offerTLS is for drivers that insist on it. The traffic is encrypted anyway, so no authority vouches for the certificate.
-func (m Machine) offerTLS(ctx context.Context, in Instance) error {
+func (m Manager) offerTLS(ctx context.Context, in Instance) error {
 	settings, err := os.ReadFile(in.SettingsFile())
 	if err != nil || sslSettingRE.Match(settings) {
 		return err
@@ -180,7 +181,7 @@ func (m Machine) offerTLS(ctx context.Context, in Instance) error {
 		err = writeOwnCertificate(path)
 	}
 	if err == nil {
-		err = m.runCommands(ctx, []string{"chown", "-h", "postgres:", path})
+		err = m.System.RunAll(ctx, []string{"chown", "-h", "postgres:", path})
 	}
 	if err == nil {
 		err = appendSetting(in.SettingsFile(), fmt.Sprintf("ssl_cert_file = '%s'\nssl_key_file = '%[1]s'\nssl = on\n", certificateFile))
@@ -188,7 +189,7 @@ func (m Machine) offerTLS(ctx context.Context, in Instance) error {
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, []string{"systemctl", "kill", "--kill-whom=main", "--signal=HUP", in.Unit()})
+	return m.System.RunAll(ctx, []string{"systemctl", "kill", "--kill-whom=main", "--signal=HUP", in.Unit()})
 }
 
 func writeOwnCertificate(path string) error {

@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"encoding/json"

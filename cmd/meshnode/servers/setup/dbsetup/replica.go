@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/local"
+	"meshnode/cmd/meshnode/servers/setup/system"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
@@ -24,46 +25,6 @@ type Replica struct {
 	Node     string
 	Version  string             // of PostgreSQL
 	Database api.DatabaseResult // a Redis, or the zero value for PostgreSQL
-}
-
-// ReplicaStep is one of those calls.
-type ReplicaStep = Call[Replica, api.None]
-
-// The steps, in the order of a member's life. JoinEtcd and AwaitReplica are only for PostgreSQL.
-const (
-	InstallReplica   ReplicaStep = "install replica"
-	HoldReplicaPorts ReplicaStep = "hold replica ports"
-	ConfigureReplica ReplicaStep = "configure replica"
-	JoinEtcd         ReplicaStep = "join etcd"
-	StartReplica     ReplicaStep = "start replica"
-	AwaitReplica     ReplicaStep = "await replica"
-	StopReplica      ReplicaStep = "stop replica"
-	RunAlone         ReplicaStep = "run alone"
-	SetDataAside     ReplicaStep = "set data aside"
-)
-
-// replicaAction is a ReplicaStep for one engine.
-type replicaAction = func(context.Context, Replica) error
-
-func (m Machine) registerReplicaSteps(h handlers) {
-	register := func(step ReplicaStep, postgres, redis replicaAction) {
-		step.registerHandler(h, withLock(m, func(ctx context.Context, r Replica) error {
-			if r.isRedis() {
-				return redis(ctx, r)
-			}
-			return postgres(ctx, r)
-		}))
-	}
-	register(InstallReplica, m.installPatroni, m.installRedis)
-	register(HoldReplicaPorts, m.holdPostgresPorts, m.holdRedisPorts)
-	register(ConfigureReplica, m.configureReplica, m.configureRedis)
-	register(StartReplica, m.startPatroni, m.startRedis)
-	register(StopReplica, m.stopPatroni, m.stopRedis)
-	register(RunAlone, m.runAlone, m.runRedisAlone)
-	register(SetDataAside, m.setDataAside, m.setRedisAside)
-	JoinEtcd.registerHandler(h, withLock(m, m.joinEtcd))
-	AwaitReplica.registerHandler(h, m.awaitReplica) // without the lock, because a copy may take hours
-	InspectReplica.registerHandler(h, m.inspectReplica)
 }
 
 func (r Replica) isRedis() bool { return r.Database.Engine == spec.Redis }
@@ -85,7 +46,7 @@ func (r Replica) ListPorts() []uint16 {
 	return []uint16{spec.PostgresPort, spec.PatroniPort, spec.EtcdPort, spec.EtcdPeerPort}
 }
 
-func (m Machine) holdPostgresPorts(ctx context.Context, r Replica) error {
+func (m Manager) holdPostgresPorts(ctx context.Context, r Replica) error {
 	for _, port := range r.ListPorts() {
 		err := m.holdPort(ctx, r, port)
 		if err != nil {
@@ -96,34 +57,32 @@ func (m Machine) holdPostgresPorts(ctx context.Context, r Replica) error {
 }
 
 // holdPort lets the others probe a new member. It leaves 127.0.0.1 to a running PostgreSQL.
-func (m Machine) holdPort(ctx context.Context, r Replica, port uint16) error {
+func (m Manager) holdPort(ctx context.Context, r Replica, port uint16) error {
 	listen, _ := replicas.FindLocalAddresses(r.self())
 	addresses := []netip.Addr{listen}
 	if listen.IsUnspecified() {
 		addresses = local.ListAddresses()
 	}
-	m.probeListener.mu.Lock()
-	defer m.probeListener.mu.Unlock()
 	for _, ip := range addresses {
-		l, err := listenTCP(ctx, netip.AddrPortFrom(ip, port).String())
+		l, err := system.ListenTCP(ctx, netip.AddrPortFrom(ip, port).String())
 		if err != nil {
-			return errors.New(m.describePortOwner(ctx, fmt.Sprint(port)))
+			return errors.New(m.System.DescribePortOwner(ctx, fmt.Sprint(port)))
 		}
-		m.probeListener.sockets = append(m.probeListener.sockets, l)
+		m.Ports.Add(l)
 	}
 	return nil
 }
 
 var errOtherSet = errors.New("another db replicate has changed this server; repeat the command")
 
-func (m Machine) configureReplica(ctx context.Context, r Replica) error {
-	m.probeListener.close()
+func (m Manager) configurePostgres(ctx context.Context, r Replica) error {
+	m.Ports.Close()
 	_, member := readMemberNames()
 	if member != "" && member != r.self().Name {
 		return errOtherSet
 	}
 	listen, dial := replicas.FindLocalAddresses(r.self())
-	err := m.runCommands(ctx, []string{"install", "-d", "-m", "755", spec.DatabasesFolder},
+	err := m.System.RunAll(ctx, []string{"install", "-d", "-m", "755", spec.DatabasesFolder},
 		[]string{"install", "-d", "-m", "750", "-g", "postgres", replicaFolder}, formatMakeFolder(etcdFolder))
 	if err == nil && member == "" {
 		err = m.writeCertificates(ctx, r, dial)
@@ -132,11 +91,11 @@ func (m Machine) configureReplica(ctx context.Context, r Replica) error {
 		return err
 	}
 	err = cmp.Or(writeSetting(etcdFile, formatEtcdSettings(r, listen)), writeSetting(etcdUnitFile, etcdUnitText),
-		writeSetting(patroniFile, formatPatroniSettings(r, listen, cmp.Or(m.readProperty(ctx, "User"), "root"))))
+		writeSetting(patroniFile, formatPatroniSettings(r, listen, cmp.Or(m.System.ReadProperty(ctx, "User"), "root"))))
 	if err != nil || !r.isFounding() && !hasEtcdData() {
 		return err
 	}
-	return m.runCommands(ctx, []string{"systemctl", "enable", "--now", etcdUnit})
+	return m.System.RunAll(ctx, []string{"systemctl", "enable", "--now", etcdUnit})
 }
 
 func formatMakeFolder(path string) []string {
@@ -145,7 +104,7 @@ func formatMakeFolder(path string) []string {
 
 func hasEtcdData() bool { return stat.MayExist(etcdFolder + "/member/wal") }
 
-func (m Machine) writeCertificates(ctx context.Context, r Replica, dial netip.Addr) error {
+func (m Manager) writeCertificates(ctx context.Context, r Replica, dial netip.Addr) error {
 	identity, root, err := replicas.IssueCertificate(r.Set.Authority, r.self().IP, dial)
 	if err == nil {
 		err = cmp.Or(writeSetting(rootFile, root), writeSetting(identityFile, identity), os.Chmod(identityFile, 0o640))
@@ -153,7 +112,7 @@ func (m Machine) writeCertificates(ctx context.Context, r Replica, dial netip.Ad
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, []string{"chgrp", "postgres", identityFile})
+	return m.System.RunAll(ctx, []string{"chgrp", "postgres", identityFile})
 }
 
 func retryFor(limit time.Duration, try func() error) error {
@@ -165,15 +124,15 @@ func retryFor(limit time.Duration, try func() error) error {
 	}
 }
 
-// joinEtcd gives a new or broken member a new seat. A seat whose data is lost must not vote again.
-func (m Machine) joinEtcd(ctx context.Context, r Replica) error {
+// JoinEtcd gives a new or broken member a new seat. A seat whose data is lost must not vote again.
+func (m Manager) JoinEtcd(ctx context.Context, r Replica) error {
 	const timeout = 30 * time.Second
 	client, err := replicas.NewClient(r.Set, r.Node)
 	check := func() error { return client.CheckEtcd(ctx, r.self()) }
 	if err == nil && !r.isFounding() && (!hasEtcdData() || retryFor(timeout, check) != nil) {
 		err = retryFor(timeout, func() error { return client.AdmitToEtcd(ctx, r.listOthers()) })
 		if err == nil {
-			err = m.runCommands(ctx, []string{"systemctl", "enable", etcdUnit}, []string{"systemctl", "stop", etcdUnit},
+			err = m.System.RunAll(ctx, []string{"systemctl", "enable", etcdUnit}, []string{"systemctl", "stop", etcdUnit},
 				[]string{"rm", "-rf", etcdFolder + "/member"}, []string{"systemctl", "start", etcdUnit})
 		}
 	}
@@ -191,7 +150,7 @@ func newPostgresInstance() (in Instance) {
 	return in
 }
 
-func (m Machine) startPatroni(ctx context.Context, r Replica) (err error) {
+func (m Manager) startPatroni(ctx context.Context, r Replica) (err error) {
 	_, member := readMemberNames()
 	switch unitFile := newPostgresInstance().unitFile(); {
 	case member != r.self().Name:
@@ -199,19 +158,19 @@ func (m Machine) startPatroni(ctx context.Context, r Replica) (err error) {
 	case !stat.MayExist(unitFile):
 		err = writeSetting(unitFile, formatPostgresUnit(r.Version))
 	case !stat.MayExist(patroniDropIn): // with the drop-in's signal, PostgreSQL would wait for its clients
-		m.Report("restarting PostgreSQL under Patroni")
+		m.System.Report("restarting PostgreSQL under Patroni")
 		announceRestart(postgresUnit)
-		err = m.runCommands(ctx, []string{"systemctl", "stop", postgresUnit})
+		err = m.System.RunAll(ctx, []string{"systemctl", "stop", postgresUnit})
 	}
 	if err == nil {
 		err = cmp.Or(os.MkdirAll(filepath.Dir(patroniDropIn), 0o755), writeSetting(patroniDropIn, formatPatroniDropIn(r.self())))
 	}
-	return cmp.Or(err, m.runCommands(ctx, formatMakeFolder(postgresFolder), []string{"systemctl", "enable", postgresUnit},
+	return cmp.Or(err, m.System.RunAll(ctx, formatMakeFolder(postgresFolder), []string{"systemctl", "enable", postgresUnit},
 		[]string{"systemctl", "reload-or-restart", postgresUnit}))
 }
 
-// awaitReplica returns once the member is the primary or a synchronous standby. One that makes no progress is copied again, once.
-func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ error) {
+// AwaitReplica returns once the member is the primary or a synchronous standby. One that makes no progress is copied again, once.
+func (m Manager) AwaitReplica(ctx context.Context, r Replica) (none api.None, _ error) {
 	client, err := replicas.NewClient(r.Set, r.Node)
 	if err != nil {
 		return none, err
@@ -223,7 +182,7 @@ func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ 
 		in, _ := client.Inspect(ctx, r.self())
 		now := in.WAL.Replayed
 		if in.State == replicas.Copying {
-			size, _ := m.runCommand(ctx, "du", "-sm", postgresFolder)
+			size, _ := m.System.Run(ctx, "du", "-sm", postgresFolder)
 			_, _ = fmt.Sscan(size, &now)
 		}
 		switch {
@@ -233,14 +192,14 @@ func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ 
 			position, progressed = now, time.Now()
 		case time.Since(progressed) < patience:
 		case mayCopy && hasRunningPrimary(ctx, client, r.listOthers()) && client.CopyAgain(ctx) == nil:
-			m.Report("the standby does not catch up, so it is copied again")
+			m.System.Report("the standby does not catch up, so it is copied again")
 			position, progressed, mayCopy = 0, time.Now(), false
 		default:
 			return none, fmt.Errorf("PostgreSQL is not ready yet; see there: journalctl -u %s; then repeat the command", postgresUnit)
 		}
 		if in.State == replicas.Copying && time.Since(reported) > 10*time.Second {
 			reported = time.Now()
-			m.Report(fmt.Sprintf("copying the data: %d MiB so far", now))
+			m.System.Report(fmt.Sprintf("copying the data: %d MiB so far", now))
 		}
 	}
 }
@@ -250,8 +209,8 @@ func hasRunningPrimary(ctx context.Context, client *replicas.Client, members []a
 	return slices.ContainsFunc(members, func(m api.ReplicaMember) bool { return client.RunsPrimary(ctx, m) })
 }
 
-// useReplica is SetUpDatabase on a primary, whose data only Patroni manages.
-func (m Machine) useReplica(ctx context.Context, in Instance) error {
+// useReplica is SetUpInstance on a primary, whose data only Patroni manages.
+func (m Manager) useReplica(ctx context.Context, in Instance) error {
 	const leastConnections = 25 // Patroni ignores a lower limit
 	if !in.Replicas.Has(in.Target) {
 		return errors.New("it still has a former replica; to move that aside: meshnode db replicate")

@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"context"
@@ -19,25 +19,25 @@ import (
 )
 
 // askRedis returns "" if the instance does not answer.
-func (m Machine) askRedis(ctx context.Context, r Replica, command ...string) string {
-	m.Environ = append(slices.Clone(m.Environ), "REDISCLI_AUTH="+r.Database.Password)
+func (m Manager) askRedis(ctx context.Context, r Replica, command ...string) string {
+	m.System.Environ = append(slices.Clone(m.System.Environ), "REDISCLI_AUTH="+r.Database.Password)
 	args := append([]string{"10", "redis-cli", "-p", fmt.Sprint(r.Database.InstancePort())}, command...)
-	reply, _ := m.runCommand(ctx, "timeout", args...)
+	reply, _ := m.System.Run(ctx, "timeout", args...)
 	return reply
 }
 
 var redisVersionRE = regexp.MustCompile(`(\w+) server v=(\d+\.\d+)`)
 
-func (m Machine) inspectRedis(ctx context.Context, r Replica) (f ReplicaFacts) {
+func (m Manager) inspectRedis(ctx context.Context, r Replica) (f ReplicaFacts) {
 	names, _ := os.ReadFile(r.namesFile()) // a server without that file is no member
 	_, _ = fmt.Sscan(string(names), &f.Set, &f.Member)
 	f.IsMember, f.FreeMiB = stat.MayExist(r.startDropIn()), measureDatabasesDisk()
-	banner, _ := m.runCommand(ctx, spec.RedisProgram, "--version") // it need not be installed
+	banner, _ := m.System.Run(ctx, spec.RedisProgram, "--version") // it need not be installed
 	version := redisVersionRE.ReplaceAllString(redisVersionRE.FindString(banner), "$1 $2")
 	f.Versions = map[string]string{"redis-server": version}
 	info := redisinfo.Parse(m.askRedis(ctx, r, "INFO"))
 	isRunning := info["role"] != ""
-	_, sentinelErr := m.runCommand(ctx, "systemctl", "is-active", r.sentinelUnit())
+	_, sentinelErr := m.System.Run(ctx, "systemctl", "is-active", r.sentinelUnit())
 	f.IsPrimary, f.IsRunning = isRunning && !info.IsReplica(), isRunning && sentinelErr == nil
 	f.HasLostFiles = isRunning && replicas.HasLostFiles(r.Database.Database, info)
 	if stat.Exists(r.Database.SettingsFile()) && (info.HasKeys() || !isRunning) {
@@ -53,12 +53,12 @@ func (m Machine) inspectRedis(ctx context.Context, r Replica) (f ReplicaFacts) {
 	return f
 }
 
-func (m Machine) installRedis(ctx context.Context, _ Replica) error {
+func (m Manager) installRedis(ctx context.Context, _ Replica) error {
 	return m.installEngine(ctx, spec.Redis)
 }
 
 // holdRedisPorts lets the servers of a planned set probe this one. A member has its ports open already, but only to the present set.
-func (m Machine) holdRedisPorts(ctx context.Context, r Replica) error {
+func (m Manager) holdRedisPorts(ctx context.Context, r Replica) error {
 	for _, unit := range r.listUnits() {
 		if stat.Exists(formatPeersDropInPath(unit)) {
 			err := appendSetting(formatPeersDropInPath(unit), formatAllowedPeers(r.Set))
@@ -81,19 +81,19 @@ func (m Machine) holdRedisPorts(ctx context.Context, r Replica) error {
 }
 
 // applyPeers sets a property to its default, because a reload alone leaves a unit that runs with its former filter.
-func (m Machine) applyPeers(ctx context.Context, r Replica) error {
+func (m Manager) applyPeers(ctx context.Context, r Replica) error {
 	commands := [][]string{{"systemctl", "daemon-reload"}}
 	for _, unit := range r.listUnits() {
 		if stat.Exists(formatPeersDropInPath(unit)) {
 			commands = append(commands, []string{"systemctl", "set-property", "--runtime", unit, "IPAccounting=no"})
 		}
 	}
-	return m.runCommands(ctx, commands...)
+	return m.System.RunAll(ctx, commands...)
 }
 
 // configureRedis makes this server a member of a new set, and starts it. A primary that runs is not restarted: its node opens it.
-func (m Machine) configureRedis(ctx context.Context, r Replica) error {
-	m.probeListener.close()
+func (m Manager) configureRedis(ctx context.Context, r Replica) error {
+	m.Ports.Close()
 	err := m.stopSentinel(ctx, r)
 	if err == nil && !stat.MayExist(r.Database.SettingsFile()) {
 		err = m.initializeStandby(ctx, r)
@@ -112,7 +112,7 @@ func (m Machine) configureRedis(ctx context.Context, r Replica) error {
 	return m.startRedis(ctx, r)
 }
 
-func (m Machine) initializeStandby(ctx context.Context, r Replica) error {
+func (m Manager) initializeStandby(ctx context.Context, r Replica) error {
 	if r.Node == r.Set.Primary {
 		return fmt.Errorf("the data folder %s is missing; mount its disk", r.Database.Folder())
 	}
@@ -123,14 +123,14 @@ func (m Machine) initializeStandby(ctx context.Context, r Replica) error {
 	return appendSetting(r.Database.SettingsFile(), formatSharedSettings(r.Set))
 }
 
-func (m Machine) writeMemberFolder(ctx context.Context, r Replica) error {
+func (m Manager) writeMemberFolder(ctx context.Context, r Replica) error {
 	folder := r.Database.MemberFolder()
 	listen, dial := replicas.FindLocalAddresses(r.self())
 	identity, root, err := replicas.IssueCertificate(r.Set.Authority, r.self().IP, dial)
 	if err != nil {
 		return err
 	}
-	err = m.runCommands(ctx, []string{"rm", "-rf", folder}, []string{"install", "-d", "-m", "700", folder})
+	err = m.System.RunAll(ctx, []string{"rm", "-rf", folder}, []string{"install", "-d", "-m", "700", folder})
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (m Machine) writeMemberFolder(ctx context.Context, r Replica) error {
 			return err
 		}
 	}
-	return m.runCommands(ctx, []string{"chown", "-hR", "redis:", folder}, []string{"sync", folder})
+	return m.System.RunAll(ctx, []string{"chown", "-hR", "redis:", folder}, []string{"sync", folder})
 }
 
 func writeMemberUnits(r Replica) error {
@@ -160,7 +160,7 @@ func writeMemberUnits(r Replica) error {
 }
 
 // startRedis does not wait, because the nodes tell how the members are.
-func (m Machine) startRedis(ctx context.Context, r Replica) error {
+func (m Manager) startRedis(ctx context.Context, r Replica) error {
 	if !stat.MayExist(r.startDropIn()) || !stat.MayExist(r.sentinelFile()) {
 		return nil
 	}
@@ -168,34 +168,34 @@ func (m Machine) startRedis(ctx context.Context, r Replica) error {
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, append([]string{"systemctl", "enable", "--now"}, r.listUnits()...))
+	return m.System.RunAll(ctx, append([]string{"systemctl", "enable", "--now"}, r.listUnits()...))
 }
 
-func (m Machine) stopSentinel(ctx context.Context, r Replica) error {
+func (m Manager) stopSentinel(ctx context.Context, r Replica) error {
 	if !stat.MayExist(formatUnitPath(r.sentinelUnit())) {
 		return nil
 	}
-	return m.runCommands(ctx, []string{"systemctl", "disable", "--now", r.sentinelUnit()})
+	return m.System.RunAll(ctx, []string{"systemctl", "disable", "--now", r.sentinelUnit()})
 }
 
-func (m Machine) stopRedis(ctx context.Context, r Replica) error {
+func (m Manager) stopRedis(ctx context.Context, r Replica) error {
 	err := m.stopSentinel(ctx, r)
 	if err != nil || !stat.MayExist(r.instance().unitFile()) {
 		return err
 	}
-	return m.runCommands(ctx, []string{"systemctl", "disable", "--now", r.Database.Unit()})
+	return m.System.RunAll(ctx, []string{"systemctl", "disable", "--now", r.Database.Unit()})
 }
 
 // removeMemberFiles removes the drop-in last, which marks the work as unfinished until then.
-func (m Machine) removeMemberFiles(ctx context.Context, r Replica) error {
+func (m Manager) removeMemberFiles(ctx context.Context, r Replica) error {
 	unit := formatUnitPath(r.sentinelUnit())
 	remove := []string{"rm", "-rf", unit, unit + ".d", r.Database.MemberFolder(), formatPeersDropInPath(r.Database.Unit()),
 		r.startDropIn()}
-	return m.runCommands(ctx, remove, []string{"systemctl", "daemon-reload"})
+	return m.System.RunAll(ctx, remove, []string{"systemctl", "daemon-reload"})
 }
 
 // runRedisAlone returns to the instance of "db create", with this member's data.
-func (m Machine) runRedisAlone(ctx context.Context, r Replica) error {
+func (m Manager) runRedisAlone(ctx context.Context, r Replica) error {
 	hasFolder := stat.MayExist(r.Database.SettingsFile())
 	announceRestart(r.Database.Unit())
 	err := m.stopRedis(ctx, r)
@@ -213,8 +213,8 @@ func (m Machine) runRedisAlone(ctx context.Context, r Replica) error {
 }
 
 // writeAloneSettings deletes a replica's line. After a later "replicaof no one", Redis would still try to connect, and may crash.
-func (m Machine) writeAloneSettings(ctx context.Context, path string) error {
-	err := m.runCommands(ctx, []string{"runuser", "-u", "redis", "--", "sed", "-i", "/^replicaof /d", path})
+func (m Manager) writeAloneSettings(ctx context.Context, path string) error {
+	err := m.System.RunAll(ctx, []string{"runuser", "-u", "redis", "--", "sed", "-i", "/^replicaof /d", path})
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (m Machine) writeAloneSettings(ctx context.Context, path string) error {
 }
 
 // setRedisAside leaves the server without an instance of the Redis.
-func (m Machine) setRedisAside(ctx context.Context, r Replica) error {
+func (m Manager) setRedisAside(ctx context.Context, r Replica) error {
 	err := m.stopRedis(ctx, r)
 	if err != nil {
 		return err
@@ -237,8 +237,8 @@ func (m Machine) setRedisAside(ctx context.Context, r Replica) error {
 	return m.removeMemberFiles(ctx, r)
 }
 
-// useRedisMember is SetUpDatabase on a member, whose data only a new set may replace.
-func (m Machine) useRedisMember(ctx context.Context, in Instance) error {
+// useRedisMember is SetUpInstance on a member, whose data only a new set may replace.
+func (m Manager) useRedisMember(ctx context.Context, in Instance) error {
 	undo := api.FormatDatabaseCommand("replicate", in.DatabaseID) + " -undo"
 	switch {
 	case in.Resizes:

@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"cmp"
@@ -9,33 +9,33 @@ import (
 	"meshnode/node/host/stat"
 )
 
-func (m Machine) stopPatroni(ctx context.Context, _ Replica) error {
+func (m Manager) stopPatroni(ctx context.Context, _ Replica) error {
 	if !stat.MayExist(patroniDropIn) {
 		return nil
 	}
-	return m.runCommands(ctx, []string{"systemctl", "disable", "--now", postgresUnit})
+	return m.System.RunAll(ctx, []string{"systemctl", "disable", "--now", postgresUnit})
 }
 
 // removePatroni removes the drop-in last, which marks the work as unfinished until then.
-func (m Machine) removePatroni(ctx context.Context) (err error) {
+func (m Manager) removePatroni(ctx context.Context) (err error) {
 	if stat.MayExist(etcdUnitFile) {
-		err = m.runCommands(ctx, []string{"systemctl", "disable", "--now", etcdUnit})
+		err = m.System.RunAll(ctx, []string{"systemctl", "disable", "--now", etcdUnit})
 	}
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, []string{"rm", "-rf", etcdUnitFile, replicaFolder, patroniDropIn}, []string{"systemctl", "daemon-reload"})
+	return m.System.RunAll(ctx, []string{"rm", "-rf", etcdUnitFile, replicaFolder, patroniDropIn}, []string{"systemctl", "daemon-reload"})
 }
 
-// runAlone returns to the instance of "db create", with this member's data.
-func (m Machine) runAlone(ctx context.Context, r Replica) error {
+// runPostgresAlone returns to the instance of "db create", with this member's data.
+func (m Manager) runPostgresAlone(ctx context.Context, r Replica) error {
 	const ownSettings = postgresFolder + "/postgresql.base.conf" // where Patroni has moved them
 	in := newPostgresInstance()
 	announceRestart(postgresUnit)
 	err := m.stopPatroni(ctx, r)
 	if err == nil && stat.MayExist(ownSettings) {
 		err = keepSettings(ownSettings)
-		err = cmp.Or(err, m.runCommands(ctx, []string{"sed", "-i", "/^hostssl /d", postgresFolder + "/pg_hba.conf"},
+		err = cmp.Or(err, m.System.RunAll(ctx, []string{"sed", "-i", "/^hostssl /d", postgresFolder + "/pg_hba.conf"},
 			[]string{"rm", "-f", postgresFolder + "/standby.signal", postgresFolder + "/patroni.dynamic.json", ownSettings + ".backup"},
 			[]string{"mv", "-T", ownSettings, in.SettingsFile()}))
 	}
@@ -58,11 +58,11 @@ func keepSettings(file string) error {
 	return appendSetting(file, replicationLineRE.ReplaceAllString(string(text), ""))
 }
 
-// setDataAside leaves the server without PostgreSQL.
-func (m Machine) setDataAside(ctx context.Context, _ Replica) (err error) {
+// setPostgresAside leaves the server without PostgreSQL.
+func (m Manager) setPostgresAside(ctx context.Context, _ Replica) (err error) {
 	unitFile := newPostgresInstance().unitFile()
 	if stat.MayExist(unitFile) {
-		err = m.runCommands(ctx, []string{"systemctl", "disable", "--now", postgresUnit}, []string{"rm", unitFile})
+		err = m.System.RunAll(ctx, []string{"systemctl", "disable", "--now", postgresUnit}, []string{"rm", unitFile})
 	}
 	files, _ := os.ReadDir(postgresFolder)
 	if err == nil && len(files) > 0 {
@@ -74,8 +74,8 @@ func (m Machine) setDataAside(ctx context.Context, _ Replica) (err error) {
 	return m.removePatroni(ctx)
 }
 
-func (m Machine) moveAside(folder, name string) error {
+func (m Manager) moveAside(folder, name string) error {
 	aside := nameAside(folder)
-	m.Report("its copy of " + name + " is no longer used; to free the space, delete " + aside)
+	m.System.Report("its copy of " + name + " is no longer used; to free the space, delete " + aside)
 	return os.Rename(folder, aside)
 }

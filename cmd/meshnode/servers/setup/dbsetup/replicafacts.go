@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"cmp"
@@ -35,13 +35,13 @@ const parametersQuery = `select json_build_object('IsPrimary', not pg_is_in_reco
 	from pg_settings where name in ('max_connections', 'max_locks_per_transaction', 'max_prepared_transactions', 'max_worker_processes',
 	'max_wal_senders', 'max_replication_slots', 'track_commit_timestamp', 'wal_level')`
 
-func (m Machine) installPatroni(ctx context.Context, _ Replica) error {
+func (m Manager) installPatroni(ctx context.Context, _ Replica) error {
 	err := m.installEngine(ctx, spec.Postgres)
 	if err != nil || stat.Exists("/usr/bin/patroni") && stat.Exists("/usr/bin/etcd") && stat.Exists("/usr/bin/etcdctl") {
 		return err
 	}
-	m.Report("installing Patroni and etcd")
-	_ = m.runApt(ctx, "update") // a single unreachable repository fails it
+	m.System.Report("installing Patroni and etcd")
+	_ = m.System.RunApt(ctx, "update") // a single unreachable repository fails it
 	packages := []string{"python3-etcd", "patroni", "etcd-client"}
 	if stat.Exists("/usr/bin/etcd") {
 		return m.installPackage(ctx, packages...)
@@ -56,7 +56,8 @@ func readMemberNames() (set, member string) {
 	return s.Scope, s.Name
 }
 
-func (m Machine) inspectReplica(ctx context.Context, r Replica) (f ReplicaFacts, _ error) {
+// InspectReplica returns what this server has of a replica set.
+func (m Manager) InspectReplica(ctx context.Context, r Replica) (f ReplicaFacts, _ error) {
 	if r.isRedis() {
 		return m.inspectRedis(ctx, r), nil
 	}
@@ -66,12 +67,12 @@ func (m Machine) inspectReplica(ctx context.Context, r Replica) (f ReplicaFacts,
 	if findPostgres() == "" {
 		return f, nil
 	}
-	row, _ := m.runCommand(ctx, "timeout", "10", filepath.Join(findPostgres(), "psql"), "-XAtw", "-U", "postgres",
+	row, _ := m.System.Run(ctx, "timeout", "10", filepath.Join(findPostgres(), "psql"), "-XAtw", "-U", "postgres",
 		"-h", spec.PostgresSocketFolder, "-p", fmt.Sprint(spec.PostgresPort), "-c", parametersQuery)
 	_ = json.Unmarshal([]byte(row), &f) // it need not run
 	version := cmp.Or(f.DataVersion, findNewestVersion())
 	find := func(pattern string, command ...string) string {
-		out, _ := m.runCommand(ctx, command[0], command[1:]...)
+		out, _ := m.System.Run(ctx, command[0], command[1:]...)
 		match := regexp.MustCompile(pattern).FindStringSubmatch(out)
 		if match == nil {
 			return "none"

@@ -1,4 +1,4 @@
-package setup
+package dbsetup
 
 import (
 	"context"
@@ -14,13 +14,13 @@ import (
 // This file has what root changes in a running PostgreSQL.
 
 // runSQL runs as the superuser, whatever a project has set for its database.
-func (m Machine) runSQL(ctx context.Context, database, text string) (string, error) {
-	return m.runCommand(ctx, "env", "PGOPTIONS=-c statement_timeout=0 -c default_transaction_read_only=off -c role=none",
+func (m Manager) runSQL(ctx context.Context, database, text string) (string, error) {
+	return m.System.Run(ctx, "env", "PGOPTIONS=-c statement_timeout=0 -c default_transaction_read_only=off -c role=none",
 		"PGDATABASE="+database, filepath.Join(findPostgres(), "psql"), "-XAtqw", "-U", "postgres", "-h", spec.PostgresSocketFolder,
 		"-p", fmt.Sprint(spec.PostgresPort), "-c", text)
 }
 
-func (m Machine) preloadLibrary(ctx context.Context, in Instance) error {
+func (m Manager) preloadLibrary(ctx context.Context, in Instance) error {
 	const setting = "shared_preload_libraries"
 	present, err := m.runSQL(ctx, "postgres", "show "+setting)
 	if err != nil {
@@ -31,7 +31,7 @@ func (m Machine) preloadLibrary(ctx context.Context, in Instance) error {
 		return nil
 	}
 	libraries = append(libraries, in.Extension)
-	m.Report("restarting PostgreSQL with " + in.Extension)
+	m.System.Report("restarting PostgreSQL with " + in.Extension)
 	if stat.MayExist(patroniDropIn) {
 		return restartMembersWith(ctx, in, setting, strings.Join(libraries, ","))
 	}
@@ -40,7 +40,7 @@ func (m Machine) preloadLibrary(ctx context.Context, in Instance) error {
 		return err
 	}
 	announceRestart(postgresUnit)
-	err = m.runCommands(ctx, []string{"systemctl", "restart", postgresUnit})
+	err = m.System.RunAll(ctx, []string{"systemctl", "restart", postgresUnit})
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ const pinPaths = `select pg_catalog.set_config('meshnode.path', pg_catalog.curre
 		execute change;
 	end loop; end $$`
 
-func (m Machine) pinSearchPaths(ctx context.Context, version string) error {
+func (m Manager) pinSearchPaths(ctx context.Context, version string) error {
 	if version >= "17" {
 		return nil
 	}
