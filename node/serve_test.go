@@ -39,7 +39,7 @@ func TestEveryOperationIsAnswered(t *testing.T) {
 		slices.Sort(lines)
 		got += strings.Join(lines, "\n") + "\n"
 	}
-	want, err := os.ReadFile("api/testdata/operations.txt")
+	want, err := os.ReadFile("portable/api/testdata/operations.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "write deploy/meshnode.service")
 
 // The unit that is delivered is the one that startup writes.
 func TestDeliveredUnit(t *testing.T) {
-	path := filepath.Join("..", "..", "..", "deploy", "meshnode.service")
+	path := filepath.Join("..", "..", "..", "..", "deploy", "meshnode.service")
 	u := Unit{Program: "/usr/local/bin/meshnode", User: "meshnode", DataDir: DataDir}
 	if *update {
 		if err := os.WriteFile(path, []byte(u.Text()), 0o644); err != nil {
