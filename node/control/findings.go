@@ -24,7 +24,6 @@ func mergeFindings(reports map[string]api.LocalStatus) (out []api.Warning) {
 }
 
 func rankFindings(found []api.Warning, reports map[string]api.LocalStatus, now time.Time) []api.Warning {
-	found = findings.DropExplained(found)
 	for i := range found {
 		w := &found[i]
 		w.Since = cmp.Or(w.Since, now)
@@ -89,7 +88,6 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 
 func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api.AppStatus) []api.Warning {
 	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), findUnreachableApps(all))
-	monitor.ExplainHungWorkers(out, all)
 	for _, app := range apps {
 		out = append(out, findJobProblems(state.Apps.Get(app.App), all, time.Now())...)
 		if app.Requests != nil && !app.Stopped {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"meshnode/mesh"
+	"meshnode/node/monitor"
 	"meshnode/node/monitor/health"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/findings"
@@ -51,6 +52,7 @@ func judgeCluster(f clusterFacts) []api.Warning {
 		judgeServers(f),
 		addresses,
 	)
+	found = findings.Explain(found, monitor.FindClues(f.Reports))
 	for i, w := range found {
 		found[i] = calmPreview(f.Config, w)
 	}

@@ -202,17 +202,23 @@ func findSlowKind(cause string) findings.Kind {
 	return cmp.Or(kinds[cause], findings.Slow)
 }
 
-// ExplainHungWorkers adds an app's slow dependency to its hung-worker warnings: a synchronous worker looks hung while it waits.
-func ExplainHungWorkers(all []api.Warning, servers map[string]api.LocalStatus) {
-	for i, w := range all {
-		if w.Code != api.FindingWorkerHung {
-			continue
-		}
-		if _, worst := mergeSlowness(servers, w.App); worst.Cause.Kind == api.CauseDependency && !worst.Recovering {
-			all[i].What += "; the app's workers wait for " + describeDependency(worst.Cause)
-			all[i].Remedy = findings.SlowDependency.Remedy
+// FindClues returns the dependencies that apps are waiting for, for findings.Explain.
+func FindClues(servers map[string]api.LocalStatus) (clues []api.Warning) {
+	slowApps := make(map[string]bool)
+	for _, status := range servers {
+		for app, traffic := range status.Traffic {
+			if traffic.Slow != nil {
+				slowApps[app] = true
+			}
 		}
 	}
+	for app := range slowApps {
+		_, worst := mergeSlowness(servers, app)
+		if worst.Cause.Kind == api.CauseDependency && !worst.Recovering {
+			clues = append(clues, findings.AwaitsDependency.New(findings.App(app), describeDependency(worst.Cause)))
+		}
+	}
+	return clues
 }
 
 func describeDependency(cause api.SlowCause) string {

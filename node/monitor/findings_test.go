@@ -8,6 +8,7 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/findings"
 )
 
 // trafficOf returns 30 seconds of traffic in which every request took the same time.
@@ -104,11 +105,11 @@ func TestHungWorkerNamesTheDependencyOfItsApp(t *testing.T) {
 		{Kind: api.CauseDependency, Address: "10.0.0.9:80"}: "; the app's workers wait for 10.0.0.9:80",
 		{Kind: api.CauseCPU}: "",
 	} {
-		findings := []api.Warning{{Code: api.FindingWorkerHung, App: "shop"}, {Code: api.FindingWorkerHung, App: "other"},
+		found := []api.Warning{{Code: findings.WorkerHung.Code, App: "shop"}, {Code: findings.WorkerHung.Code, App: "other"},
 			{Code: "crash_loop", App: "shop"}}
-		ExplainHungWorkers(findings, serversWith(slowTraffic(100, 5*time.Second, cause)))
-		if findings[0].What != want || findings[1].What != "" || findings[2].What != "" {
-			t.Errorf("%s: %+v", cause.Kind, findings)
+		found = findings.Explain(found, FindClues(serversWith(slowTraffic(100, 5*time.Second, cause))))
+		if found[0].What != want || found[1].What != "" || found[2].What != "" {
+			t.Errorf("%s: %+v", cause.Kind, found)
 		}
 	}
 }

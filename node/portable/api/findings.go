@@ -52,7 +52,6 @@ const (
 
 // Codes of the findings that other code tests for. Package findings has the full list.
 const (
-	FindingWorkerHung   = "worker_hung"
 	FindingSuspect      = "suspect"
 	FindingConfined     = "confined"
 	FindingSplitData    = "split_data"

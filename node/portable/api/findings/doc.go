@@ -3,5 +3,5 @@
 //
 // Concurrency: the kinds are read-only.
 //
-// Read finding.go, then the tables apps.go, requests.go and servers.go.
+// Read finding.go, then the tables apps.go, requests.go and servers.go. explained.go lists which kind explains which.
 package findings

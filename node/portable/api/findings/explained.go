@@ -6,39 +6,92 @@ import (
 	"meshnode/node/portable/api"
 )
 
-// DropExplained keeps one finding for each confined route or client, and drops the findings that are only its effects.
-func DropExplained(all []api.Warning) (kept []api.Warning) {
-	var causes []api.Warning
-	for _, w := range all {
-		isKnown := slices.ContainsFunc(causes, func(c api.Warning) bool { return c.App == w.App && c.Subject == w.Subject })
-		if w.Code == api.FindingConfined && !isKnown {
-			causes = append(causes, w)
-		}
+// clueCode marks a clue: a fact that is shown only as part of the findings that it explains.
+const clueCode = "clue"
+
+// AwaitsDependency is a clue, because an app can wait for a dependency while too few of its requests are slow for a finding.
+var AwaitsDependency = Kind{clueCode, note, "the app's workers wait for {address}", SlowDependency.Remedy}
+
+// explanation says that findings of one kind can be effects of another finding about the same app. Kinds are compared by their codes,
+// because a finding from another server has nothing else.
+type explanation struct {
+	effect, cause Kind
+	applies       func(effect, cause api.Warning) bool // nil = always
+	isKept        bool                                 // the effect stays, with the cause's text and remedy; otherwise it is dropped
+}
+
+var explanations = []explanation{
+	{effect: Slow, cause: confined, applies: namesNoRoute}, // no route is slow in its worker, so it is the wait of the confined requests
+	{effect: Slow, cause: confined, applies: namesOnlyThatRoute},
+	{effect: Failing, cause: confined, applies: namesOnlyThatRoute},
+	{effect: RouteFailing, cause: confined, applies: namesOnlyThatRoute},
+	{effect: Abandoned, cause: confined, applies: namesOnlyThatRoute},
+	{effect: CrashLoop, cause: confined, applies: endsWorkers},
+	{effect: AppFailed, cause: confined, applies: endsWorkersThere},
+	{effect: WorkerUnhealthy, cause: confined, applies: endsWorkersThere},
+	{effect: WorkerHung, cause: AwaitsDependency, isKept: true}, // a synchronous worker looks hung while it waits
+}
+
+func namesNoRoute(effect, _ api.Warning) bool { return len(effect.Routes) == 0 }
+
+func namesOnlyThatRoute(effect, cause api.Warning) bool {
+	return slices.Equal(effect.Routes, []string{cause.Subject})
+}
+
+// endsWorkers relies on cause.Nodes, the servers on which the confined requests are ending workers.
+func endsWorkers(_, cause api.Warning) bool { return len(cause.Nodes) > 0 }
+
+func endsWorkersThere(effect, cause api.Warning) bool {
+	isElsewhere := func(node string) bool { return !slices.Contains(cause.Nodes, node) }
+	return len(effect.Nodes) > 0 && !slices.ContainsFunc(effect.Nodes, isElsewhere)
+}
+
+// Explain drops or completes the findings that another finding or a clue explains. It keeps one finding for each confined route or client.
+func Explain(found, clues []api.Warning) (kept []api.Warning) {
+	found = dropRepeatedConfinements(found)
+	causes := make(map[string][]api.Warning) // by app
+	for _, w := range slices.Concat(found, clues) {
+		causes[w.App] = append(causes[w.App], w)
 	}
-	if len(causes) == 0 {
-		return all
-	}
-	for _, w := range all {
-		if w.Code != api.FindingConfined && !slices.ContainsFunc(causes, func(c api.Warning) bool { return isEffect(w, c) }) {
+	for _, w := range found {
+		e, cause, isExplained := findCause(w, causes[w.App])
+		switch {
+		case !isExplained:
+			kept = append(kept, w)
+		case e.isKept:
+			w.What += "; " + cause.What
+			w.Remedy = cause.Remedy
 			kept = append(kept, w)
 		}
 	}
-	return append(causes, kept...)
+	return kept
 }
 
-// isEffect relies on cause.Nodes, the servers on which the confined requests are ending workers.
-func isEffect(w, cause api.Warning) bool {
-	switch {
-	case w.App != cause.App:
-		return false
-	case w.Code == Slow.Code && len(w.Routes) == 0: // no route is slow in its worker, so it is the wait of the confined requests
-		return true
-	case w.Code == Slow.Code, w.Code == Failing.Code, w.Code == RouteFailing.Code, w.Code == Abandoned.Code:
-		return slices.Equal(w.Routes, []string{cause.Subject})
-	case w.Code == CrashLoop.Code:
-		return len(cause.Nodes) > 0
-	case w.Code == AppFailed.Code, w.Code == WorkerUnhealthy.Code:
-		return len(w.Nodes) > 0 && !slices.ContainsFunc(w.Nodes, func(node string) bool { return !slices.Contains(cause.Nodes, node) })
+func findCause(effect api.Warning, causes []api.Warning) (_ explanation, _ api.Warning, isFound bool) {
+	for _, e := range explanations {
+		if e.effect.Code != effect.Code {
+			continue
+		}
+		for _, cause := range causes {
+			if cause.Code == e.cause.Code && (e.applies == nil || e.applies(effect, cause)) {
+				return e, cause, true
+			}
+		}
 	}
-	return false
+	return explanation{}, api.Warning{}, false
+}
+
+// dropRepeatedConfinements is needed because servers word the same confinement differently, so that Merge keeps each.
+func dropRepeatedConfinements(all []api.Warning) (kept []api.Warning) {
+	seen := make(map[string]bool)
+	for _, w := range all {
+		if w.Code == confined.Code {
+			if seen[w.Key()] {
+				continue
+			}
+			seen[w.Key()] = true
+		}
+		kept = append(kept, w)
+	}
+	return kept
 }
