@@ -99,7 +99,7 @@ func (m *backups) tryArchives(ctx context.Context, progress io.Writer, isDue fun
 func (m *backups) tryArchive(ctx context.Context, j job, r record) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, errBackupTimeout)
 	defer cancel()
-	err := m.runAt(ctx, r.Node, actionSync, j)
+	err := m.runAt(ctx, r.Node, peerSync, j)
 	if err != nil {
 		return err
 	}

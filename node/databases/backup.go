@@ -50,7 +50,7 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	sum, counter := sha256.New(), j.newProgress("dumping "+r.App)
 	err := m.runWithRoom(ctx, func(ctx context.Context) error {
 		return engine.WriteFile(m.locateFile(r, backup.Name), func(file io.Writer) error {
-			return m.sourceAt(r.Node, api.DatabaseDump, j)(ctx, io.MultiWriter(file, sum, counter))
+			return m.sourceAt(r.Node, peerDump, j)(ctx, io.MultiWriter(file, sum, counter))
 		})
 	})
 	if err != nil {
@@ -215,7 +215,7 @@ func (m *backups) listFiles(ctx context.Context, j job) (result api.DatabaseResu
 func (m *backups) pruneBackups(ctx context.Context, j job, backups []api.DatabaseCopy) {
 	for _, b := range backups {
 		for _, node := range b.ListNodes() {
-			if m.isMember(node) && m.runAt(ctx, node, actionPrune, j.withCopy(b.Name).withStreams(nil, io.Discard)) != nil {
+			if m.isMember(node) && m.runAt(ctx, node, peerPrune, j.withCopy(b.Name).withStreams(nil, io.Discard)) != nil {
 				j.report("%s does not answer, and keeps the files of its backups", node)
 			}
 		}

@@ -73,7 +73,7 @@ func (m *backups) askForFiles(ctx context.Context, r record) map[string][]api.Da
 			continue
 		}
 		wg.Go(func() {
-			found, err := m.servers.ask(ctx, node, actionListFiles, newJob(r.DatabaseID, io.Discard))
+			found, err := m.servers.ask(ctx, node, peerListFiles, newJob(r.DatabaseID, io.Discard))
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {

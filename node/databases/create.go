@@ -191,7 +191,7 @@ func (m *instances) create(ctx context.Context, j job, r record) error {
 		r.followPrimary(m.findReplicaSet())
 	}
 	r = m.replicator.adoptRedisSet(ctx, j, r)
-	return m.runAt(ctx, r.Node, api.DatabaseCreate, j)
+	return m.runAt(ctx, r.Node, peerCreate, j)
 }
 
 // createHere makes an empty database only for a record that never had data.

@@ -22,7 +22,7 @@ func (m *instances) delete(ctx context.Context, j job, r record) error {
 		}
 	}
 	if m.isMember(r.Node) && !r.isPreviewRedis() { // each server removes the files of a preview
-		err := m.runAt(ctx, r.Node, api.DatabaseDelete, j)
+		err := m.runAt(ctx, r.Node, peerDelete, j)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (m *instances) deleteFormer(ctx context.Context, j job, r record) (err erro
 		return api.Errorf(api.CodeNotFound, "see: meshnode db list", "%s has no former database %q", r.App, j.Copy)
 	}
 	if m.isMember(former.Node) {
-		err = m.runAt(ctx, former.Node, api.DatabaseDelete, j)
+		err = m.runAt(ctx, former.Node, peerDelete, j)
 	}
 	if err != nil {
 		return err

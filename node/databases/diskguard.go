@@ -104,7 +104,7 @@ func (m *instances) checkStandbysRoom(ctx context.Context) error {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, time.Second)
-		err := m.runAt(limited, node, actionCheckRoom, newJob(spec.DatabaseID{}, io.Discard))
+		err := m.runAt(limited, node, peerCheckRoom, newJob(spec.DatabaseID{}, io.Discard))
 		cancel()
 		if api.CodeOf(err) == api.CodeConflict {
 			return errors.New(summarize(err))

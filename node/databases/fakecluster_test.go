@@ -54,6 +54,8 @@ type fault struct {
 
 // fakeCluster is the surroundings of several managers, with the real state machine. It has one database, that of shopID.
 type fakeCluster struct {
+	afterAction func(ctx context.Context, node string, name peerAction) // before the asking server has the result
+
 	t         *testing.T
 	machine   *fsm.Machine
 	keys      *join.Keyring
@@ -147,12 +149,15 @@ func (c *fakeCluster) isUp(node string) bool {
 	return c.servers[node] != nil && !c.servers[node].isDown
 }
 
-func (c *fakeCluster) ask(ctx context.Context, node, name string, j job) (result api.DatabaseResult, err error) {
+func (c *fakeCluster) ask(ctx context.Context, node string, name peerAction, j job) (result api.DatabaseResult, err error) {
 	if !c.isUp(node) {
 		return result, api.Errorf(api.CodeUnavailable, "", "the server %s is down", node)
 	}
 	err = c.intercept(fmt.Sprintf("ask %s to %s", node, name), func() (err error) {
-		result, err = c.servers[node].peerActions[name](ctx, j)
+		result, err = c.servers[node].findPeerAction(name)(ctx, j)
+		if c.afterAction != nil {
+			c.afterAction(ctx, node, name)
+		}
 		return err
 	})
 	return result, err
@@ -175,17 +180,18 @@ func (c *fakeCluster) readRecord() record {
 func (c *fakeCluster) findHome() *fakeServer { return c.servers[c.readRecord().Node] }
 
 // run is a request of an operator. It returns the output.
-func (c *fakeCluster) run(name string, request api.DatabaseRequest, input string) (string, error) {
+func (c *fakeCluster) run(name api.DatabaseAction, request api.DatabaseRequest, input string) (string, error) {
 	var out strings.Builder
 	request.DatabaseID = shopID()
-	_, err := c.findLeader().actions[name](c.t.Context(), job{request, api.Stdio{In: strings.NewReader(input), Out: &out, Err: io.Discard}})
+	j := job{request, api.Stdio{In: strings.NewReader(input), Out: &out, Err: io.Discard}}
+	_, err := c.findLeader().findAction(name)(c.t.Context(), j)
 	return out.String(), err
 }
 
 // runPrepared does what the command line does for create, restore and move.
-func (c *fakeCluster) runPrepared(name string, request api.DatabaseRequest, input string) error {
+func (c *fakeCluster) runPrepared(name api.DatabaseAction, request api.DatabaseRequest, input string) error {
 	request.DatabaseID = shopID()
-	prepared, err := c.findLeader().actions[api.DatabasePrepare](c.t.Context(), job{request, api.Stdio{Err: io.Discard}})
+	prepared, err := c.findLeader().findAction(api.DatabasePrepare)(c.t.Context(), job{request, api.Stdio{Err: io.Discard}})
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func TestInterruptedDeleteIsFinishedByRepeatingIt(t *testing.T) {
 		}
 		for name, s := range c.servers {
 			files, _ := filepath.Glob(filepath.Join(s.folder, "*", "*"))
-			isWarnedOf := c.failed == "ask "+name+" to "+actionPrune
+			isWarnedOf := c.failed == "ask "+name+" to "+string(peerPrune)
 			if len(s.data) > 0 || len(files) > 0 && !isWarnedOf {
 				c.t.Errorf("%s still has %q and %q", name, s.data, files)
 			}
@@ -183,10 +183,10 @@ func TestMoveBackIsNotTakenForALeftover(t *testing.T) {
 	must(t, c.runPrepared(api.DatabaseRestore, api.DatabaseRequest{Node: "b"}, "file\nnew"))
 	a := c.servers["a"]
 	a.isDown = false
-	load := a.peerActions[actionLoad]
-	a.peerActions[actionLoad] = func(ctx context.Context, j job) (api.DatabaseResult, error) {
-		defer func() { a.instances.checkDatabase(ctx, c.readRecord(), nil) }() // between the load and the commit
-		return load(ctx, j)
+	c.afterAction = func(ctx context.Context, node string, name peerAction) {
+		if node == "a" && name == peerLoad { // between the load and the commit
+			a.instances.checkDatabase(ctx, c.readRecord(), nil)
+		}
 	}
 	must(t, c.runPrepared(api.DatabaseMove, api.DatabaseRequest{Node: "a"}, ""))
 	c.checkServed("new")

@@ -71,7 +71,7 @@ func summarize(err error) string {
 }
 
 // atDatabase passes an action on to the database's server.
-func (m *records) atDatabase(name string) action {
+func (m *records) atDatabase(name peerAction) action {
 	return m.withRecord(func(ctx context.Context, j job, r record) error { return m.runAt(ctx, r.Node, name, j) })
 }
 
@@ -110,7 +110,7 @@ func (m *records) busyError() error {
 	return api.Errorf(api.CodeUnavailable, "try again when it has ended", "%s is busy with another operation on databases", m.self)
 }
 
-func (m *records) runAt(ctx context.Context, node, name string, j job) error {
+func (m *records) runAt(ctx context.Context, node string, name peerAction, j job) error {
 	_, err := m.servers.ask(ctx, node, name, j)
 	return err
 }

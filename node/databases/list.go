@@ -26,7 +26,7 @@ func (m *instances) describe(ctx context.Context, r record) api.Database {
 	case !m.hasServer(r):
 		d.State, d.IsForeign = api.DatabaseLost, r.Cluster != m.config.State().ID
 	default:
-		found, err := m.servers.ask(ctx, r.Node, actionInspect, newJob(r.DatabaseID, io.Discard))
+		found, err := m.servers.ask(ctx, r.Node, peerInspect, newJob(r.DatabaseID, io.Discard))
 		d.State, d.Bytes = api.DatabaseUp, found.Bytes
 		if err != nil {
 			d.State = api.DatabaseDown

@@ -44,8 +44,6 @@ type Manager struct {
 	backups    *backups
 	replicator *replicator
 	operations *semaphore.Weighted
-
-	actions, peerActions map[string]action
 }
 
 // New returns an idle Manager.
@@ -55,7 +53,7 @@ func New(opts Options) *Manager {
 		openServer: func(node string) copies.Store { return opts.Copies.OpenServer(opts.Cluster, node) },
 		engines:    engine.Local{Folder: opts.Folder},
 		newBucket:  func(address string, keys ...string) (objectStore, error) { return bucket.New(address, keys...) }})
-	servers.actions = m.peerActions
+	servers.findAction = m.findPeerAction
 	return m
 }
 
@@ -67,52 +65,8 @@ func newManager(opts Options, self string, s surroundings) *Manager {
 	rep := &replicator{records: r, cluster: opts.Cluster, started: time.Now()}
 	in := &instances{records: r, backups: b, replicator: rep, archiver: a, changing: semaphore.NewWeighted(1)}
 	in.findings.Store(new([]api.Warning))
-	m := &Manager{records: r, instances: in, backups: b, replicator: rep, operations: semaphore.NewWeighted(maxOperations)}
-	m.actions = map[string]action{
-		api.DatabaseChoose: in.choose, api.DatabasePrepare: in.prepare, api.DatabaseCreate: r.withRecord(in.create),
-		api.DatabaseURL: r.withRecord(func(context.Context, job, record) error { return nil }), api.DatabaseTry: in.tryAtServer,
-		api.DatabaseRestore: r.withRecord(in.restore), api.DatabaseDelete: r.withRecord(in.delete),
-		api.DatabaseMove: r.atDatabase(api.DatabaseMove), api.DatabaseExtend: r.atDatabase(api.DatabaseExtend),
-		api.DatabaseDump: r.withRecord(b.dump), api.DatabaseBackUp: b.backUpOnRequest, api.DatabaseBackUpProject: b.backUpProject,
-		api.DatabaseUse: r.withRecord(in.use), api.DatabaseFindMoment: b.findMoment,
-		api.DatabaseAdmitReader: r.atDatabase(api.DatabaseAdmitReader),
-		api.BucketSet:           b.setBucket, api.BucketFetch: b.fetchSnapshot, api.BucketList: b.listBucket,
-		api.ReplicasGet: rep.getReplicaSet, api.ReplicasSet: rep.saveReplicaSet,
-		api.RedisReplicasGet: rep.getRedisSet, api.RedisReplicasSet: rep.saveRedisSet,
-	}
-	m.peerActions = map[string]action{
-		api.DatabaseCreate: in.withLock(a.around(in.createHere)), api.DatabaseRestore: in.withLock(a.around(in.restoreHere)),
-		api.DatabaseMove: in.withLock(a.around(in.moveAway)), actionLoad: in.withLock(a.around(in.loadMoved)),
-		api.DatabaseDelete: in.withLock(in.dropHere), api.DatabaseAdmitReader: r.withRecord(in.admitReaderHere),
-		actionRetire: in.withLock(in.retireHere), api.DatabaseExtend: in.withLock(in.extendHere), actionInspect: in.inspectHere,
-		api.DatabaseDump: r.withRecord(b.dumpHere), api.DatabaseTry: b.tryHere, actionStore: b.withLock(b.storeBackup),
-		actionCopy: b.withLock(b.copyBackup), actionProve: b.withLock(b.proveBackup), actionRead: r.withRecord(b.readBackup),
-		actionPrune: r.withRecord(b.pruneBackup), actionListFiles: b.listFiles, actionAdopt: rep.adoptHere,
-		actionCheckRoom: in.checkRoomHere, actionSync: a.syncHere, actionDumpMoment: b.dumpMomentHere,
-		actionAdoptRedis: r.withRecord(rep.adoptRedisHere), actionCreateForPreview: in.withLock(in.createForPreviewHere),
-	}
-	return m
+	return &Manager{records: r, instances: in, backups: b, replicator: rep, operations: semaphore.NewWeighted(maxOperations)}
 }
-
-// Actions that only servers ask of each other.
-const (
-	actionInspect    = "inspect"
-	actionStore      = "store"
-	actionCopy       = "copy"
-	actionProve      = "prove"
-	actionRead       = "read"
-	actionPrune      = "prune"
-	actionListFiles  = "list-files"
-	actionLoad       = "load"
-	actionRetire     = "retire"
-	actionAdopt      = "adopt"
-	actionAdoptRedis = "adopt-redis"
-	actionCheckRoom  = "check-room"
-	actionSync       = "sync-archive"
-	actionDumpMoment = "dump-moment"
-
-	actionCreateForPreview = "create-for-preview"
-)
 
 // Run watches this server's databases until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
@@ -193,7 +147,7 @@ func (m *Manager) Routes() []api.Route {
 			api.Note(ctx, "project", in.Project)
 			api.Note(ctx, "engine", string(in.Engine))
 			api.Note(ctx, "copy", in.Copy)
-			return m.accept(m.actions[r.Param("action")], in)
+			return m.accept(m.findAction(api.DatabaseAction(r.Param("action"))), in)
 		})}
 }
 
@@ -201,7 +155,7 @@ func (m *Manager) Routes() []api.Route {
 func (m *Manager) PeerRoute() api.Route {
 	return api.OpLocalDatabase.Handle(
 		func(_ context.Context, r api.Request, in api.DatabaseRequest) (api.Session[api.DatabaseResult], error) {
-			return m.accept(m.peerActions[r.Param("action")], in)
+			return m.accept(m.findPeerAction(peerAction(r.Param("action"))), in)
 		})
 }
 

@@ -126,7 +126,7 @@ func (m *backups) findMoment(ctx context.Context, j job) (result api.DatabaseRes
 		return result, err
 	}
 	if m.hasServer(r) {
-		_ = m.runAt(ctx, r.Node, actionSync, j.withStreams(nil, io.Discard)) // the moment may be there all the same
+		_ = m.runAt(ctx, r.Node, peerSync, j.withStreams(nil, io.Discard)) // the moment may be there all the same
 	}
 	result.Database, result.Moment = r.Database, j.At
 	listing := m.places.SurveyServers(ctx, archive.Folder)
@@ -251,7 +251,7 @@ func (m *backups) sourceOfMoment(j job, r record) source {
 		var first, last error
 		counter := newJob(r.DatabaseID, io.Discard).newProgress("")
 		for _, node := range slices.DeleteFunc(m.rankServers(r), func(node string) bool { return !m.canReach(node) }) {
-			last = m.sourceAt(node, actionDumpMoment, j)(ctx, io.MultiWriter(counter, to))
+			last = m.sourceAt(node, peerDumpMoment, j)(ctx, io.MultiWriter(counter, to))
 			if last == nil || counter.bytes > 0 {
 				return last
 			}

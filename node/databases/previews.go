@@ -92,7 +92,7 @@ func (m *instances) createForPreview(ctx context.Context, p spec.Preview, produc
 	}
 	j := newJob(id, io.Discard)
 	j.Of = p.Of
-	return m.runAt(ctx, r.Node, actionCreateForPreview, j)
+	return m.runAt(ctx, r.Node, peerCreateForPreview, j)
 }
 
 func (m *instances) createForPreviewHere(ctx context.Context, j job, r record) error {

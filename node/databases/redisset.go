@@ -54,7 +54,7 @@ func (m *replicator) adoptRedisSet(ctx context.Context, j job, r record) record 
 		return r
 	}
 	for _, node := range r.Replicas.ListNodes() {
-		if m.servers.isUp(node) && m.runAt(ctx, node, actionAdoptRedis, j) == nil {
+		if m.servers.isUp(node) && m.runAt(ctx, node, peerAdoptRedis, j) == nil {
 			adopted, err := m.fetchRecord(ctx, r.DatabaseID)
 			if err == nil {
 				return adopted

@@ -69,7 +69,7 @@ func (m *replicator) adoptReplicaSet(ctx context.Context, j job, node string) bo
 		return false
 	}
 	for _, member := range set.ListNodes() {
-		if m.servers.isUp(member) && m.runAt(ctx, member, actionAdopt, j) == nil {
+		if m.servers.isUp(member) && m.runAt(ctx, member, peerAdopt, j) == nil {
 			return m.config.CatchUp(ctx) == nil
 		}
 	}

@@ -17,8 +17,8 @@ import (
 const maxFormer = 50
 
 func (m *instances) restore(ctx context.Context, j job, r record) error {
-	err := m.runAt(ctx, j.Node, api.DatabaseRestore, j)
-	if err == nil && m.hasServer(r) && r.Node != j.Node && m.runAt(ctx, r.Node, actionRetire, j.withStreams(nil, j.Out)) != nil {
+	err := m.runAt(ctx, j.Node, peerRestore, j)
+	if err == nil && m.hasServer(r) && r.Node != j.Node && m.runAt(ctx, r.Node, peerRetire, j.withStreams(nil, j.Out)) != nil {
 		j.report("the previous data stays on %s, in %s", r.Node, r.Folder())
 	}
 	return err
@@ -99,7 +99,7 @@ func (m *instances) readmitReader(ctx context.Context, j job, r record) {
 
 // tryAtServer loads a dump into a scratch instance on the server that would get it.
 func (m *instances) tryAtServer(ctx context.Context, j job) (api.DatabaseResult, error) {
-	return m.servers.ask(ctx, j.Node, api.DatabaseTry, j)
+	return m.servers.ask(ctx, j.Node, peerTry, j)
 }
 
 // recordFormer comes before the switch, so that no database is ever unlisted.
@@ -141,7 +141,7 @@ func (m *instances) moveAway(ctx context.Context, j job, r record) error {
 	if err == nil {
 		err = pipe.Run(ctx, func(ctx context.Context, to io.Writer) error { return database.Dump(ctx, "", to) },
 			func(ctx context.Context, dump io.Reader) error {
-				return m.runAt(ctx, j.Node, actionLoad, j.withCopy("").withStreams(dump, io.Discard))
+				return m.runAt(ctx, j.Node, peerLoad, j.withCopy("").withStreams(dump, io.Discard))
 			})
 	}
 	if err != nil {

@@ -185,7 +185,7 @@ func (m *backups) backUp(ctx context.Context, j job, r record) error {
 		j.report("warning: %s", summarize(err))
 	}
 	for _, node := range m.rankServers(r) {
-		if taken.Reason == "" || node != taken.Node && m.runAt(limited, node, actionProve, j.withCopy(taken.Name)) == nil {
+		if taken.Reason == "" || node != taken.Node && m.runAt(limited, node, peerProve, j.withCopy(taken.Name)) == nil {
 			return m.config.CatchUp(ctx)
 		}
 	}
@@ -203,7 +203,7 @@ func (m *backups) rankServers(r record) []string {
 func (m *backups) storeOnAnyServer(ctx context.Context, j job, r record) (err error) {
 	var first error
 	for _, node := range m.rankServers(r) {
-		err = m.runAt(ctx, node, actionStore, j)
+		err = m.runAt(ctx, node, peerStore, j)
 		switch {
 		case err == nil && first != nil:
 			j.report("warning: the usual server has not taken it: %s", summarize(first))
@@ -227,7 +227,7 @@ func (m *backups) addSecondCopy(ctx context.Context, r record, c api.DatabaseCop
 		if node == holders[0] || !m.canReach(node) {
 			continue
 		}
-		err = m.runAt(ctx, node, actionCopy, newJob(r.DatabaseID, io.Discard).withCopy(c.Name))
+		err = m.runAt(ctx, node, peerCopy, newJob(r.DatabaseID, io.Discard).withCopy(c.Name))
 		if err == nil {
 			return nil
 		}

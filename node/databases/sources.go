@@ -24,7 +24,7 @@ func findCopy(copies []api.DatabaseCopy, name string) (api.DatabaseCopy, bool) {
 	return api.DatabaseCopy{}, false
 }
 
-func (m *backups) sourceAt(node, action string, j job) source {
+func (m *backups) sourceAt(node string, action peerAction, j job) source {
 	return func(ctx context.Context, to io.Writer) error {
 		return m.runAt(ctx, node, action, j.withStreams(nil, to))
 	}
@@ -59,14 +59,14 @@ func (m *backups) listSources(j job, r record) (sources []source, _ error) {
 		subject, err := m.findSubject(j)
 		return []source{m.sourceOfMoment(j, subject)}, err
 	case isFormer:
-		return []source{m.sourceAt(former.Node, api.DatabaseDump, j)}, nil
+		return []source{m.sourceAt(former.Node, peerDump, j)}, nil
 	case strings.HasPrefix(j.Copy, api.SetPrefix):
 		return []source{func(ctx context.Context, to io.Writer) error { return m.readFromSet(ctx, j, r, to) }}, nil
 	case !isBackup:
 		return nil, api.Errorf(api.CodeNotFound, "see: meshnode db list", "%s has no backup %q", r.App, j.Copy)
 	}
 	for _, node := range backup.ListNodes() {
-		read := withChecksum(backup, m.sourceAt(node, actionRead, j))
+		read := withChecksum(backup, m.sourceAt(node, peerRead, j))
 		if node == m.self {
 			sources = slices.Insert(sources, 0, read)
 		} else if m.servers.isUp(node) {
@@ -104,7 +104,7 @@ func readFirst(sources []source) source {
 func (m *backups) dump(ctx context.Context, j job, r record) error {
 	to := io.MultiWriter(j.Out, j.newProgress("dumping "+r.App))
 	if j.Copy == "" {
-		return m.sourceAt(r.Node, api.DatabaseDump, j)(ctx, to)
+		return m.sourceAt(r.Node, peerDump, j)(ctx, to)
 	}
 	sources, err := m.listSources(j, r)
 	if err != nil {

@@ -34,7 +34,7 @@ type serverGroup interface {
 	listNames() []string
 	isUp(node string) bool
 	// ask runs an action for peers on a server, which may be this one.
-	ask(ctx context.Context, node, name string, j job) (api.DatabaseResult, error)
+	ask(ctx context.Context, node string, name peerAction, j job) (api.DatabaseResult, error)
 }
 
 // objectStore is a bucket.Bucket.
@@ -46,8 +46,8 @@ type objectStore interface {
 }
 
 type clusterServers struct {
-	view    *cluster.View
-	actions map[string]action
+	view       *cluster.View
+	findAction func(peerAction) action
 }
 
 func (s *clusterServers) listNames() []string { return s.view.PermanentNames() }
@@ -57,9 +57,9 @@ func (s *clusterServers) isUp(node string) bool {
 }
 
 // ask gives up once gossip reports the server down, which is long before its stream would fail.
-func (s *clusterServers) ask(ctx context.Context, node, name string, j job) (result api.DatabaseResult, err error) {
+func (s *clusterServers) ask(ctx context.Context, node string, name peerAction, j job) (result api.DatabaseResult, err error) {
 	if node == s.view.Node {
-		return s.actions[name](ctx, j)
+		return s.findAction(name)(ctx, j)
 	}
 	checkUp := func() error {
 		if s.isUp(node) {
@@ -69,7 +69,7 @@ func (s *clusterServers) ask(ctx context.Context, node, name string, j job) (res
 	}
 	err = runGuarded(ctx, checkUp, func(ctx context.Context) (err error) {
 		result, err = api.RunSession(ctx, s.view.Client(s.view.Members()[node]), api.OpLocalDatabase,
-			api.SessionRequest[api.DatabaseRequest]{Params: []string{name}, Body: j.DatabaseRequest, Stdio: j.Stdio})
+			api.SessionRequest[api.DatabaseRequest]{Params: []string{string(name)}, Body: j.DatabaseRequest, Stdio: j.Stdio})
 		return err
 	})
 	return result, err

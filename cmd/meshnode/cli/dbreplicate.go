@@ -147,7 +147,7 @@ func (d *dbCommand) hasReplicatedPostgres(ctx context.Context) bool {
 func (d *dbCommand) replicateInstance(ctx context.Context, cluster *servers.Cluster, instance api.Database) (string, error) {
 	r := servers.Replicator{Cluster: cluster, Instance: instance, Databases: d.all, OpenFirewall: d.opensFirewall, Force: d.Force,
 		Named: strings.Fields(strings.ReplaceAll(d.request.Node, ",", " ")),
-		Run: func(action string, r api.DatabaseRequest) (api.DatabaseResult, error) {
+		Run: func(action api.DatabaseAction, r api.DatabaseRequest) (api.DatabaseResult, error) {
 			return d.Run(ctx, action, r, nil, nil)
 		}}
 	if d.undoes {

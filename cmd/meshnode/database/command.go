@@ -28,12 +28,13 @@ type Command struct {
 }
 
 // Run runs one action of the node. Either stream may be nil.
-func (c Command) Run(ctx context.Context, action string, r api.DatabaseRequest, in io.Reader, out io.Writer) (api.DatabaseResult, error) {
-	return api.RunSession(ctx, c.Client, api.OpDatabase, api.SessionRequest[api.DatabaseRequest]{Params: []string{action}, Body: r,
+func (c Command) Run(ctx context.Context, action api.DatabaseAction, r api.DatabaseRequest, in io.Reader,
+	out io.Writer) (api.DatabaseResult, error) {
+	return api.RunSession(ctx, c.Client, api.OpDatabase, api.SessionRequest[api.DatabaseRequest]{Params: []string{string(action)}, Body: r,
 		Stdio: api.Stdio{In: in, Out: cmp.Or(out, io.Discard), Err: c.Progress}})
 }
 
-func (c Command) do(ctx context.Context, action string, r api.DatabaseRequest) error {
+func (c Command) do(ctx context.Context, action api.DatabaseAction, r api.DatabaseRequest) error {
 	_, err := c.Run(ctx, action, r, nil, nil)
 	return err
 }
@@ -130,7 +131,7 @@ func (c Command) Restore(ctx context.Context, r api.DatabaseRequest, dump io.Rea
 }
 
 // load tries the moment r.At, if there is one, before the backup r.Copy.
-func (c Command) load(ctx context.Context, action string, r api.DatabaseRequest, dump io.Reader) error {
+func (c Command) load(ctx context.Context, action api.DatabaseAction, r api.DatabaseRequest, dump io.Reader) error {
 	backup := r.Copy
 	if !r.At.IsZero() {
 		r.Copy = api.ArchiveCopy

@@ -20,7 +20,7 @@ type Replicator struct {
 	// Instance is a Redis, or has only PostgreSQL's engine and the server on which a new set begins.
 	Instance api.Database
 	// Run runs an action of api.OpDatabase.
-	Run                 func(action string, r api.DatabaseRequest) (api.DatabaseResult, error)
+	Run                 func(action api.DatabaseAction, r api.DatabaseRequest) (api.DatabaseResult, error)
 	Databases           []api.Database
 	Named               []string // the servers that the operator has chosen
 	OpenFirewall, Force bool

@@ -12,30 +12,33 @@ import (
 	"meshnode/store/spec"
 )
 
+// DatabaseAction is what an operator asks for with OpDatabase.
+type DatabaseAction string
+
 // Actions of OpDatabase.
 const (
-	DatabasePrepare       = "prepare" // records the database if it is new, and chooses a server
-	DatabaseCreate        = "create"
-	DatabaseURL           = "url"
-	DatabaseUse           = "use" // gives the apps a database that a file's URL has kept from them
-	DatabaseDump          = "dump"
-	DatabaseBackUp        = "backup"
-	DatabaseRestore       = "restore"
-	DatabaseMove          = "move"
-	DatabaseDelete        = "delete"
-	DatabaseBackUpProject = "backup-project"
-	DatabaseChoose        = "choose-server" // like DatabasePrepare, but it records nothing
-	DatabaseTry           = "try"
-	DatabaseExtend        = "add-extension"
-	DatabaseAdmitReader   = "admit-reader" // like DatabaseURL, for a login that only reads
-	DatabaseFindMoment    = "find-moment"  // checks DatabaseRequest.At, or finds the last moment
-	BucketList            = "list-sets"
-	ReplicasGet           = "get-replicas"
-	ReplicasSet           = "replicate"
-	RedisReplicasGet      = "get-redis-replicas"
-	RedisReplicasSet      = "replicate-redis"
-	BucketSet             = "set-bucket"
-	BucketFetch           = "fetch-snapshot"
+	DatabasePrepare       DatabaseAction = "prepare" // records the database if it is new, and chooses a server
+	DatabaseCreate        DatabaseAction = "create"
+	DatabaseURL           DatabaseAction = "url"
+	DatabaseUse           DatabaseAction = "use" // gives the apps a database that a file's URL has kept from them
+	DatabaseDump          DatabaseAction = "dump"
+	DatabaseBackUp        DatabaseAction = "backup"
+	DatabaseRestore       DatabaseAction = "restore"
+	DatabaseMove          DatabaseAction = "move"
+	DatabaseDelete        DatabaseAction = "delete"
+	DatabaseBackUpProject DatabaseAction = "backup-project"
+	DatabaseChoose        DatabaseAction = "choose-server" // like DatabasePrepare, but it records nothing
+	DatabaseTry           DatabaseAction = "try"
+	DatabaseExtend        DatabaseAction = "add-extension"
+	DatabaseAdmitReader   DatabaseAction = "admit-reader" // like DatabaseURL, for a login that only reads
+	DatabaseFindMoment    DatabaseAction = "find-moment"  // checks DatabaseRequest.At, or finds the last moment
+	BucketList            DatabaseAction = "list-sets"
+	ReplicasGet           DatabaseAction = "get-replicas"
+	ReplicasSet           DatabaseAction = "replicate"
+	RedisReplicasGet      DatabaseAction = "get-redis-replicas"
+	RedisReplicasSet      DatabaseAction = "replicate-redis"
+	BucketSet             DatabaseAction = "set-bucket"
+	BucketFetch           DatabaseAction = "fetch-snapshot"
 )
 
 // Database is a project's database.
