@@ -8,7 +8,7 @@
 //
 // Errors: a scan skips what it cannot read, and says so in its result. A failed hand-over can be repeated.
 //
-// Read names.go, baseline.go and scan.go; store.go and layout.go; for shared paths handover.go, usage.go, sharedpath.go, exclusive.go and
-// mirror.go; for undeclared data kept.go, keptlinks.go, deployedfiles.go and written.go; for other servers snapshot.go, send.go,
-// receive.go and copies.go; then lost.go, leftover.go and accounts.go, conversion.go, secretfiles.go.
+// Read names.go, baseline.go and scan.go; store.go and layout.go; for shared paths handover.go, usage.go, releasepath.go, sharedpath.go,
+// exclusive.go and mirror.go; for undeclared data kept.go, keptlinks.go, deployedfiles.go and written.go; for other servers snapshot.go,
+// send.go, receive.go and copies.go; then lost.go, leftover.go and accounts.go, conversion.go, secretfiles.go.
 package appdata

@@ -50,7 +50,8 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 			u.movesFor = ""
 			h.logError(h.keepData(u))
 		}
-		if u.Last[worker.App].Folder == next.Folder && u.findFolder(next.Folder) != nil { // same folder, so the files are already in place
+		staysInFolder := u.Last[worker.App].Folder == next.Folder && u.findFolder(next.Folder) != nil
+		if staysInFolder { // the files are already in place
 			h.logError(errors.Join(err, h.keepLateData(u, next)))
 			err = nil
 		} else if err == nil {
@@ -79,7 +80,8 @@ func (d *Store) Adopted(worker supervisor.Spec) {
 func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
 	releases := filepath.Join(h.store.opts.Folder, ReleasesFolder)
 	rest, inReleases := strings.CutPrefix(worker.Dir+"/", releases+"/")
-	if parts := strings.SplitN(rest, "/", 3); worker.Account.Files.Folder == "" && inReleases && len(parts) == 3 {
+	parts := strings.SplitN(rest, "/", 3)
+	if worker.Account.Files.Folder == "" && inReleases && len(parts) == 3 {
 		return supervisor.Files{Folder: filepath.Join(releases, parts[0], parts[1]), AppDir: strings.TrimSuffix(parts[2], "/")}
 	}
 	return worker.Account.Files
@@ -94,11 +96,13 @@ func (d *Store) AfterExit(worker supervisor.Spec) {
 	}
 	defer d.passOnRootFiles(worker) // after its last files have moved
 	h.logError(h.withUsage(exited.Folder, func(u *usage) error {
-		runs, inSameFolder := h.running[worker.App], func(f supervisor.Files) bool { return f.Folder == exited.Folder }
+		inSameFolder := func(f supervisor.Files) bool { return f.Folder == exited.Folder }
+		runs := h.running[worker.App]
 		if i := slices.IndexFunc(runs, inSameFolder); i >= 0 {
 			runs = slices.Delete(runs, i, i+1)
 		}
-		if h.running[worker.App] = runs; len(runs) == 0 {
+		h.running[worker.App] = runs
+		if len(runs) == 0 {
 			delete(h.running, worker.App)
 		} else if inSameFolder(u.Last[worker.App]) && !slices.ContainsFunc(runs, inSameFolder) {
 			u.Last[worker.App] = runs[len(runs)-1]
@@ -171,12 +175,21 @@ func (h *handoverManager) isSharedByWorker(u *usage, name string) bool {
 // home is renamed to NAME.older; paths that other workers still use are skipped.
 func (h *handoverManager) restoreLinks(u *usage, f supervisor.Files, afterExit bool) (err error) {
 	for _, name := range f.Shared {
-		rel, resolveErr := resolveParents(f.Folder, name)
-		if path := filepath.Join(f.Folder, rel); resolveErr != nil || pathExists(path) || !pathExists(filepath.Dir(path)) ||
-			afterExit && h.isSharedByWorker(u, name) || u.isUndeclared(name) {
+		p, resolveErr := h.resolvePath(u, f, name)
+		if resolveErr != nil {
 			continue
 		}
-		err = errors.Join(err, editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
+		lacksOnlyLink := !pathExists(p.fullPath()) && pathExists(filepath.Dir(p.fullPath()))
+		if !lacksOnlyLink {
+			continue
+		}
+		if afterExit && h.isSharedByWorker(u, name) {
+			continue
+		}
+		if u.isUndeclared(name) { // forgetRemoved follows the app there
+			continue
+		}
+		err = errors.Join(err, p.edit(func(s *sharedPath) (err error) {
 			if afterExit && fileType(s.homeDir, s.homeName) == unix.S_IFREG {
 				err = s.homeDir.Rename(s.homeName, s.homeName+".older")
 			}
@@ -193,7 +206,10 @@ func findUnshared(folder, name string) (rel string, mode fs.FileMode) {
 		return "", 0
 	}
 	info, err := os.Lstat(filepath.Join(folder, rel))
-	if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+	if err != nil {
+		return "", 0
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() {
 		return "", 0
 	}
 	return rel, info.Mode()
@@ -201,42 +217,58 @@ func findUnshared(folder, name string) (rel string, mode fs.FileMode) {
 
 // switchFolder hands the shared paths over to the worker's release folder. It can be rerun after a crash at any point.
 func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
-	next, known := worker.Account.Files, u.findFolder(worker.Account.Files.Folder) != nil
-	owner, group, err := supervisor.LookupOwner(worker.Account)
-	for _, name := range next.Shared {
-		if err == nil {
-			err = makeFolders(h.homePath(u, ""), filepath.Dir(name), owner, group)
-		}
-		if err == nil {
-			err = h.relocateHome(u, worker, name)
-		}
-		for _, f := range h.listSourceFolders(u, worker, name) {
-			if err == nil {
-				err = h.shareInOldFolder(u, f, name)
-			}
-		}
-		if err == nil && !known {
-			err = h.linkInNewFolder(u, next, name, owner, group)
-		}
-	}
-	if err == nil && known {
-		err = h.restoreLinks(u, *u.findFolder(next.Folder), false)
-	}
-	if err != nil {
+	next := worker.Account.Files
+	isNewFolder := u.findFolder(next.Folder) == nil
+	if err := h.linkDeclared(u, worker, isNewFolder); err != nil {
 		return err
 	}
-	folders, last := u.Folders, u.Last[worker.App]
-	if u.Last[worker.App] = next; !known {
+	formerFolders := u.Folders
+	formerLast := u.Last[worker.App]
+	u.Last[worker.App] = next
+	if isNewFolder {
 		next.Shared = slices.Clone(next.Shared)
 		u.Folders = append(u.Folders, next)
 		h.forgetDroppedSeeds(u, next)
 	}
-	if err := h.saveUsage(u); err != nil && !known && len(next.Shared) > 0 { // fatal only if new links would go unrecorded
-		u.Folders, u.Last[worker.App] = folders, last
+	hasNewLinks := isNewFolder && len(next.Shared) > 0
+	if err := h.saveUsage(u); err != nil && hasNewLinks { // fatal only if new links would go unrecorded
+		u.Folders = formerFolders
+		u.Last[worker.App] = formerLast
 		return err
 	}
 	h.watchShared(u)
 	return nil
+}
+
+// linkDeclared links a worker's declared paths, first in the folders that may have their data, and then in its own.
+func (h *handoverManager) linkDeclared(u *usage, worker supervisor.Spec, isNewFolder bool) error {
+	next := worker.Account.Files
+	owner, group, err := supervisor.LookupOwner(worker.Account)
+	if err != nil {
+		return err
+	}
+	for _, name := range next.Shared {
+		if err := h.makeHomeParents(u, name, owner, group); err != nil {
+			return err
+		}
+		if err := h.relocateHome(u, worker, name); err != nil {
+			return err
+		}
+		for _, f := range h.listSourceFolders(u, worker, name) {
+			if err := h.linkInOldFolder(u, f, name); err != nil {
+				return err
+			}
+		}
+		if isNewFolder {
+			if err := h.linkInNewFolder(u, next, name, owner, group); err != nil {
+				return err
+			}
+		}
+	}
+	if isNewFolder {
+		return nil
+	}
+	return h.restoreLinks(u, *u.findFolder(next.Folder), false)
 }
 
 // listSourceFolders returns the last release folders of all apps that will share a path. Other apps count because a migration or a new app
@@ -267,44 +299,28 @@ func nextSharedPaths(c *spec.Cluster, app string) []string {
 	return c.Apps.Get(app).Bundle.SharedPaths
 }
 
-// shareInOldFolder links a newly shared path in an old release folder, even if it has no data yet, in case of a rollback.
-func (h *handoverManager) shareInOldFolder(u *usage, f *supervisor.Files, name string) error {
-	rel, err := resolveParents(f.Folder, name)
-	if err != nil || slices.Contains(f.Shared, name) { // already shared, perhaps through a parent, or outside the release
-		return nil //nolint:nilerr // there is nothing to take
-	}
-	var owner unix.Stat_t
-	if err = unix.Stat(f.Folder, &owner); err == nil {
-		err = makeFolders(f.Folder, filepath.Dir(rel), int(owner.Uid), int(owner.Gid))
-	}
-	if errors.Is(err, unix.ENOTDIR) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error {
-		if s.dir.LinkTarget(s.name) != "" && !s.isLinked() { // the project's or app's own symlink
-			return nil
-		}
-		if err := h.mergeAndLink(u, s, *f, rel); err != nil {
-			return err
-		}
-		h.recordSeeded(u, *f, name)
-		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return spec.Within(p, name) }), name)
-		return h.saveUsage(u)
-	})
-}
-
 // relocateHome moves a home when the app's folder within the project changes, as when its whole monorepo is deployed.
 func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name string) error {
 	last, next := u.Last[worker.App], worker.Account.Files
-	f, prev := u.findFolder(last.Folder), previousName(last.AppDir, next.AppDir, name)
-	rel, _ := findUnshared(h.homePath(u, ""), prev)
-	if f == nil || rel == "" || !slices.Contains(f.Shared, prev) || slices.Contains(next.Shared, prev) {
+	f := u.findFolder(last.Folder)
+	prev := previousName(last.AppDir, next.AppDir, name)
+	rel, hasHome := h.findHome(u, prev)
+	wasShared := f != nil && slices.Contains(f.Shared, prev)
+	if !hasHome || !wasShared || slices.Contains(next.Shared, prev) {
 		return nil
 	}
-	setAside := h.store.leftovers.setAsideFunc(last.Folder)
-	return editSharedPath(h.homePath(u, ""), rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveToHome(setAside) })
+	return h.moveHome(u, rel, name, h.store.leftovers.setAsideFunc(last.Folder))
+}
+
+// findHome reports whether a home is a real file or folder, and where. The link that moveHome leaves is none.
+func (h *handoverManager) findHome(u *usage, name string) (rel string, isReal bool) {
+	rel, _ = findUnshared(h.homePath(u, ""), name)
+	return rel, rel != ""
+}
+
+// moveHome gives a home another name. The old one keeps working through a link.
+func (h *handoverManager) moveHome(u *usage, from, to string, setAside func(home string) error) error {
+	return editSharedPath(h.homePath(u, ""), from, h.homePath(u, to), func(s *sharedPath) error { return s.moveToHome(setAside) })
 }
 
 // previousName returns the name that a shared path had before the app moved from oldDir to newDir.
@@ -313,48 +329,4 @@ func previousName(oldDir, newDir, name string) string {
 		return path.Join(oldDir, rest)
 	}
 	return name
-}
-
-// linkInNewFolder links a shared path in a release folder that has not run yet. Deployed files only seed a home that does not exist.
-func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name string, owner, group int) error {
-	rel, err := resolveParents(f.Folder, name)
-	if err == nil {
-		err = makeFolders(f.Folder, filepath.Dir(rel), owner, group)
-	}
-	if err != nil {
-		return err
-	}
-	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
-		switch target := s.dir.LinkTarget(s.name); {
-		case hasEntry(s.homeDir, s.homeName):
-			err = s.replaceWithLink(h.store.leftovers.rescueFunc(s, f, rel))
-		case target != "" && !filepath.IsAbs(target): // a link within the project leads to the same files in each release
-		case !spec.LooksLikeFile(name) && (s.isLinked() || !hasEntry(s.dir, s.name)):
-			err = errors.Join(s.homeDir.Mkdir(s.homeName, 0o755, owner, group), h.mergeAndLink(u, s, f, rel))
-		default:
-			err = h.mergeAndLink(u, s, f, rel)
-			h.recordSeeded(u, f, name)
-		}
-		if err != nil {
-			return err
-		}
-		return s.chownRootFiles(owner, group)
-	})
-}
-
-// mergeAndLink moves files that the home lacks into it, and links the path. Conflicting app-written files go to the leftover folder.
-func (h *handoverManager) mergeAndLink(u *usage, s *sharedPath, f supervisor.Files, rel string) error {
-	setAside, rescue := h.store.leftovers.setAsideFunc(f.Folder), h.store.leftovers.rescueFunc(s, f, rel)
-	if !hasEntry(s.homeDir, s.homeName) && IsSQLite(filepath.Join(f.Folder, rel)) && hasWriter(filepath.Join(f.Folder, rel)) {
-		u.MovedInUse = maps.Collect(maps.All(u.MovedInUse))
-		u.MovedInUse[rel] = f.Folder
-	}
-	if err := s.mergeIntoHome(setAside); err != nil {
-		return err
-	}
-	return s.replaceWithLink(func(name string) error {
-		late := *s // for files that a running app wrote in the meantime
-		late.name = name
-		return errors.Join(late.mergeIntoHome(setAside), rescue(name))
-	})
 }

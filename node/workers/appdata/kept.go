@@ -29,7 +29,19 @@ func withPath(paths []string, rel string) []string {
 	if isInAny(rel, paths) {
 		return paths
 	}
-	return append(slices.DeleteFunc(slices.Clone(paths), func(inner string) bool { return spec.Within(inner, rel) }), rel)
+	return append(withoutPathsIn(paths, rel), rel)
+}
+
+func withoutPathsIn(paths []string, dir string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(inner string) bool { return spec.Within(inner, dir) })
+}
+
+func withoutPath(paths []string, rel string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(other string) bool { return other == rel })
+}
+
+func runsIn(running []supervisor.Files, folder string) bool {
+	return slices.ContainsFunc(running, func(run supervisor.Files) bool { return run.Folder == folder })
 }
 
 // listRunning returns the files of the project's processes.
@@ -59,7 +71,7 @@ func (h *handoverManager) listWritable(u *usage) (folders []*supervisor.Files) {
 		switch {
 		case f == nil || slices.Contains(folders, f) || slices.Contains(idle, f):
 		case strings.HasSuffix(name, managerSuffix) || isGone(f.Folder):
-		case slices.ContainsFunc(running, func(run supervisor.Files) bool { return run.Folder == f.Folder }):
+		case runsIn(running, f.Folder):
 			folders = append(folders, f)
 		default:
 			idle = append(idle, f)
@@ -85,7 +97,8 @@ func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec)
 	for _, name := range h.listActive(u) {
 		u.Unscanned = withPath(u.Unscanned, name)
 	}
-	folder, hasRunThere := filepath.Base(next.Folder), u.findFolder(next.Folder) != nil && u.unlinked != next.Folder
+	folder := filepath.Base(next.Folder)
+	hasRunThere := u.findFolder(next.Folder) != nil && u.unlinked != next.Folder
 	u.Unscanned = append(slices.DeleteFunc(u.Unscanned, func(name string) bool { return name == folder }), folder)
 	if err := h.switchFolder(u, worker); err != nil {
 		return err
@@ -104,7 +117,8 @@ func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec)
 	}
 	u.unlinked = ""
 	if err != nil { // the next start tries again
-		u.Last[worker.App], u.unlinked = last, next.Folder
+		u.Last[worker.App] = last
+		u.unlinked = next.Folder
 		return errors.Join(fmt.Errorf("keep the data of %s: %w", worker.App, err), h.saveUsage(u))
 	}
 	return nil
@@ -120,13 +134,17 @@ func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err
 	running := append(h.listRunning(u), starting)
 	for _, f := range u.Folders {
 		for app, last := range u.Last {
-			if last.Folder != f.Folder || h.store.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0 {
+			if last.Folder != f.Folder {
+				continue
+			}
+			isIdleJob := h.store.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0
+			if isIdleJob {
 				continue
 			}
 			if f.Bundle == u.DeployedFrom {
 				return err
 			}
-			if slices.ContainsFunc(running, func(run supervisor.Files) bool { return run.Folder == f.Folder }) {
+			if runsIn(running, f.Folder) {
 				newest = f
 			}
 		}
@@ -144,7 +162,8 @@ func (h *handoverManager) keepAllData(u *usage) error {
 
 // keepData moves the data in release folders to the shared folder, and links it in each of them. It can be rerun after a crash.
 func (h *handoverManager) keepData(u *usage) (err error) {
-	folders, before := h.listWritable(u), fmt.Sprint(u.Kept, u.Folders)
+	folders := h.listWritable(u)
+	before := fmt.Sprint(u.Kept, u.Folders)
 	for _, f := range folders {
 		err = errors.Join(err, h.keepDataOf(u, f))
 	}
@@ -196,9 +215,11 @@ func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files) error {
 func splitKeepable(found []string, f supervisor.Files) (keepable, lost []string) {
 	const maxNameBytes = 240 // leaves room for tempName
 	for _, name := range found {
+		hasUsableName := spec.ValidateShared(name) == nil && len(path.Base(name)) <= maxNameBytes
+		isFull := len(f.Shared)+len(keepable) >= maxKeptPaths
 		switch {
 		case isInAny(name, f.Shared): // saved by a rename; syncToShared moves it
-		case spec.ValidateShared(name) != nil || len(path.Base(name)) > maxNameBytes || len(f.Shared)+len(keepable) >= maxKeptPaths:
+		case !hasUsableName || isFull:
 			lost = append(lost, name)
 		default:
 			keepable = append(keepable, name)
@@ -211,18 +232,27 @@ func splitKeepable(found []string, f supervisor.Files) (keepable, lost []string)
 // working through a link.
 func (h *handoverManager) followAppDir(u *usage, last, next supervisor.Files) error {
 	st, err := rights.Lstat(next.Folder)
-	isRealHome := func(name string) bool { rel, _ := findUnshared(h.homePath(u, ""), name); return rel != "" }
 	for _, name := range u.Kept {
+		if err != nil {
+			break
+		}
 		moved := previousName(next.AppDir, last.AppDir, name)
 		if spec.ValidateShared(moved) != nil { // the app's folder is outside the project
 			continue
 		}
-		if err != nil || spec.Within(name, next.AppDir) || spec.Within(moved, name) || !isRealHome(name) || isRealHome(moved) {
+		isInPlace := spec.Within(name, next.AppDir) || spec.Within(moved, name)
+		if isInPlace {
+			continue
+		}
+		_, hasHome := h.findHome(u, name)
+		_, isTaken := h.findHome(u, moved)
+		if !hasHome || isTaken {
 			continue
 		}
 		u.Kept = withPath(u.Kept, moved)
-		err = errors.Join(h.saveUsage(u), makeFolders(h.homePath(u, ""), path.Dir(moved), int(st.Uid), int(st.Gid)),
-			editSharedPath(h.homePath(u, ""), name, h.homePath(u, moved), func(s *sharedPath) error { return s.moveToHome(rights.Remove) }))
+		saveErr := h.saveUsage(u)
+		parentsErr := h.makeHomeParents(u, moved, int(st.Uid), int(st.Gid))
+		err = errors.Join(saveErr, parentsErr, h.moveHome(u, name, moved, rights.Remove))
 	}
 	return errors.Join(err, h.keepData(u))
 }

@@ -10,15 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 
-// These functions make and remove the links of kept paths in one release folder. Callers hold mu.
+// These functions choose and remove the links of kept paths in one release folder. Callers hold mu.
 
 // listLinks returns the kept paths as a release folder links them. Where it has programs in a kept folder, it links the data one by one.
 // If the project's apps have different users, each gets only its own data.
@@ -26,7 +24,8 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 	if len(u.Kept) == 0 {
 		return nil
 	}
-	baseline, seeds := cmp.Or(h.store.scans.loadBaseline(f), &Baseline{}), sharedState{seeded: u.Seeded}
+	baseline := cmp.Or(h.store.scans.loadBaseline(f), &Baseline{})
+	seeds := sharedState{seeded: u.Seeded}
 	for queue := slices.Clone(u.Kept); len(queue) > 0; queue = queue[1:] {
 		name := queue[0]
 		switch {
@@ -36,7 +35,8 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 		default:
 			entries, _ := rights.Names(h.homePath(u, name)) // a file has none
 			if len(links)+len(queue)+len(entries) > maxKeptPaths {
-				links, entries = append(links, name), nil
+				links = append(links, name)
+				continue
 			}
 			for _, entry := range entries {
 				isSideFile := TrimJournal(entry) != entry || strings.HasSuffix(entry, ".older")
@@ -62,52 +62,12 @@ func haveSameOwner(a, b string) bool {
 	return err == nil && statA.Uid == statB.Uid
 }
 
-// linkKept moves what the app has written at a path to its home, and leaves a link. A new path takes its deployed files along.
-func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, isNew bool) error {
-	st, err := rights.Lstat(f.Folder)
-	if err != nil {
-		return err
-	}
-	owner, group := int(st.Uid), int(st.Gid)
-	rel, err := resolveParents(f.Folder, name)
-	if err == nil {
-		err = makeFolders(f.Folder, filepath.Dir(rel), owner, group)
-	}
-	if rel == "" || errors.Is(err, unix.ENOTDIR) {
-		h.store.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
-		return nil
-	}
-	if err = errors.Join(err, makeFolders(h.homePath(u, ""), filepath.Dir(name), owner, group)); err != nil {
-		return err
-	}
-	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
-		hasHome := hasEntry(s.homeDir, s.homeName)
-		if hasHome {
-			err = h.moveWritten(u, *f, *s, name, isNew)
-		}
-		switch {
-		case err != nil:
-		case isNew || !hasHome:
-			err = h.mergeAndLink(u, s, *f, rel)
-		default:
-			err = s.replaceWithLink(func(displaced string) error {
-				late := *s
-				late.name = displaced
-				return errors.Join(h.moveWritten(u, *f, late, name, false), h.store.leftovers.rescueFunc(s, *f, rel)(displaced))
-			})
-		}
-		if err != nil {
-			return err
-		}
-		f.Shared = withPath(f.Shared, name)
-		return s.chownRootFiles(owner, group)
-	})
-}
-
 // moveWritten moves the written files at a path into its existing home, unless another worker has written them there too. The home of a
 // new path is from a time when it was declared, and so gives way.
-func (h *handoverManager) moveWritten(u *usage, f supervisor.Files, s sharedPath, name string, isNew bool) error {
-	baseline, seeds := h.store.scans.loadBaseline(f), sharedState{seeded: u.Seeded}
+func (p releasePath) moveWritten(s *sharedPath, isNew bool) error {
+	h, u := p.h, p.u
+	baseline := h.store.scans.loadBaseline(p.release)
+	seeds := sharedState{seeded: u.Seeded}
 	st, err := s.dir.Stat(".")
 	if err != nil || baseline == nil || fileType(s.dir, s.name) != fileType(s.homeDir, s.homeName) {
 		return err
@@ -125,17 +85,24 @@ func (h *handoverManager) moveWritten(u *usage, f supervisor.Files, s sharedPath
 	}
 	return walkFiles(s.dir, []string{s.name}, "", func(found string, mtime time.Time) error {
 		file := TrimJournal(found)
-		rel := name + strings.TrimPrefix(file, s.name)
-		if !baseline.IsWritten(name+strings.TrimPrefix(found, s.name), mtime) || !pathExists(filepath.Join(s.dir.Path(), file)) {
+		rel := p.name + strings.TrimPrefix(file, s.name)
+		isWritten := baseline.IsWritten(p.name+strings.TrimPrefix(found, s.name), mtime)
+		if !isWritten || !pathExists(filepath.Join(s.dir.Path(), file)) {
 			return nil
 		}
-		setAside, hasData := h.store.leftovers.setAsideFunc(f.Folder), backup.HasData(h.homePath(u, ""), rel, seeds.isSeeded)
-		if hasData && (!isNew || u.isDeclared(rel)) || isInOtherDatabase(rel) {
+		homeHasData := backup.HasData(h.homePath(u, ""), rel, seeds.isSeeded)
+		isHomeInUse := !isNew || u.isDeclared(rel)
+		if homeHasData && isHomeInUse {
 			return nil
-		} else if !hasData {
-			setAside = rights.Remove
 		}
-		if err := makeFolders(h.homePath(u, ""), path.Dir(rel), int(st.Uid), int(st.Gid)); err != nil {
+		if isInOtherDatabase(rel) {
+			return nil
+		}
+		setAside := rights.Remove
+		if homeHasData {
+			setAside = h.store.leftovers.setAsideFunc(p.release.Folder)
+		}
+		if err := h.makeHomeParents(u, rel, int(st.Uid), int(st.Gid)); err != nil {
 			return err
 		}
 		return editSharedPath(s.dir.Path(), file, h.homePath(u, rel), func(inner *sharedPath) error { return inner.moveToHome(setAside) })
@@ -153,7 +120,7 @@ func (h *handoverManager) forgetRemoved(u *usage, f *supervisor.Files, links map
 			continue
 		}
 		if isRefused || IsInOutput(name) {
-			f.Shared = slices.DeleteFunc(slices.Clone(f.Shared), func(other string) bool { return other == name }) // it is linked again
+			f.Shared = withoutPath(f.Shared, name) // it is linked again
 			continue
 		}
 		err = moveToLink(home, f.Folder, links)
@@ -188,11 +155,10 @@ func (h *handoverManager) followRotation(u *usage, f supervisor.Files, name stri
 }
 
 func (h *handoverManager) unlinkEverywhere(u *usage, name string) {
-	isName := func(other string) bool { return other == name }
-	u.Kept = slices.DeleteFunc(slices.Clone(u.Kept), isName)
+	u.Kept = withoutPath(u.Kept, name)
 	maps.DeleteFunc(u.Deployed, func(rel string, _ deployedVersion) bool { return spec.Within(rel, name) })
 	for i, f := range u.Folders {
-		u.Folders[i].Shared = slices.DeleteFunc(slices.Clone(f.Shared), isName)
+		u.Folders[i].Shared = withoutPath(f.Shared, name)
 		_ = withSharedPath(f.Folder, name, h.homePath(u, name), func(s *sharedPath) error { // a link that stays leads nowhere
 			if s.isLinked() {
 				return s.dir.Remove(s.name)

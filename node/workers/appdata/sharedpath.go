@@ -63,10 +63,17 @@ func (s *sharedPath) undoPartialMove() error {
 
 func (s *sharedPath) isLinked() bool { return s.dir.LinkTarget(s.name) == s.homePath }
 
+func (s *sharedPath) isInRelease() bool { return hasEntry(s.dir, s.name) }
+
+func (s *sharedPath) hasHome() bool { return hasEntry(s.homeDir, s.homeName) }
+
 func (s *sharedPath) isHardLinked() bool {
 	st, err := s.dir.Stat(s.name)
 	homeSt, homeErr := s.homeDir.Stat(s.homeName)
-	return err == nil && homeErr == nil && st.Ino == homeSt.Ino && st.Dev == homeSt.Dev
+	if err != nil || homeErr != nil {
+		return false
+	}
+	return st.Ino == homeSt.Ino && st.Dev == homeSt.Dev
 }
 
 // journalSuffixes identify the SQLite side files that must move together with their database.
@@ -77,7 +84,9 @@ func journalSuffixes() []string { return []string{"-wal", "-shm", "-journal"} }
 func (s *sharedPath) moveToHome(setAside func(home string) error) error {
 	for _, ext := range append(journalSuffixes(), "") { // the database last, so it never arrives without its journals
 		entry := *s
-		entry.name, entry.homeName, entry.homePath = s.name+ext, s.homeName+ext, s.homePath+ext
+		entry.name += ext
+		entry.homeName += ext
+		entry.homePath += ext
 		if ext != "" && fileType(s.dir, s.name) != unix.S_IFREG {
 			continue
 		}
@@ -115,22 +124,26 @@ func (s *sharedPath) moveEntry(setAside func(home string) error) error {
 	switch {
 	case s.isLinked():
 		return nil
-	case !hasEntry(s.dir, s.name) && hasEntry(s.homeDir, s.homeName): // a journal of the database being replaced
+	case !s.isInRelease() && s.hasHome(): // a journal of the database being replaced
 		return setAside(s.homePath)
-	case !hasEntry(s.dir, s.name):
+	case !s.isInRelease():
 		return nil
 	}
 	link := tempName(s.homeName, "link")
 	if err := errors.Join(s.homeDir.RemoveAll(link), s.homeDir.Symlink(s.homePath, link)); err != nil { // first, as it fails on a full disk
 		return err
 	}
-	if hasEntry(s.homeDir, s.homeName) && !s.isHardLinked() && s.homeDir.RemoveEmpty(s.homeName) != nil {
+	hasOtherVersion := s.hasHome() && !s.isHardLinked()
+	if hasOtherVersion && s.homeDir.RemoveEmpty(s.homeName) != nil {
 		if err := setAside(s.homePath); err != nil {
 			return err
 		}
 	}
-	if err := s.homeDir.Rename(link, s.homeName); err != nil || s.dir.Exchange(s.name, s.homeDir, s.homeName) == nil {
+	if err := s.homeDir.Rename(link, s.homeName); err != nil {
 		return err
+	}
+	if s.dir.Exchange(s.name, s.homeDir, s.homeName) == nil {
+		return nil
 	}
 	if err := s.homeDir.Remove(s.homeName); err != nil {
 		return err
@@ -192,7 +205,7 @@ func (s *sharedPath) replaceWithLink(rescue func(name string) error) error {
 	if err := discard(); err != nil || s.isLinked() {
 		return err
 	}
-	if !hasEntry(s.dir, s.name) {
+	if !s.isInRelease() {
 		return s.dir.Symlink(s.homePath, s.name)
 	}
 	if err := s.dir.Symlink(s.homePath, displaced); err != nil {
@@ -220,9 +233,14 @@ func createSharedDir(root string, owner, group int) error {
 
 // chownRootFiles transfers files that an app wrote as root to its new user. Root keeps access; other users' files are left alone.
 func (s *sharedPath) chownRootFiles(owner, group int) error {
-	if st, err := s.homeDir.Stat(s.homeName); owner <= 0 ||
-		err == nil && (st.Uid != 0 || filepath.IsAbs(s.homeDir.LinkTarget(s.homeName))) {
+	if owner <= 0 {
 		return nil
+	}
+	if st, err := s.homeDir.Stat(s.homeName); err == nil {
+		leadsElsewhere := filepath.IsAbs(s.homeDir.LinkTarget(s.homeName))
+		if st.Uid != 0 || leadsElsewhere {
+			return nil
+		}
 	}
 	return s.homeDir.ChangeOwner(s.homeName, rights.OwnerChange{From: []uint32{0}, UID: owner, GID: group})
 }
