@@ -116,6 +116,7 @@ func TestFallBackToModePort(t *testing.T) {
 	s := newIdleSupervisor(t)
 	spec := Spec{App: "a", Mode: ModeCluster, Port: 80, WaitReady: true, Health: Health{Path: "/", TCP: true, GRPC: true}}
 	spec.Undecided = true
+	sl := s.add("a").slot
 	for _, c := range []struct {
 		known Uncaught
 		want  string
@@ -125,13 +126,27 @@ func TestFallBackToModePort(t *testing.T) {
 		{Uncaught{Alone: true}, "[port false 0 false false  false false true]"},
 	} {
 		s.sup.uncaught.set("a", c.known)
-		got := s.sup.fallBack(spec)
+		got := sl.fallBack(spec)
 		_, alone := s.sup.alone(got)
 		h := got.Health
 		s.want("spec", []any{got.Mode, got.Serves, got.Port, got.WaitReady, got.Undecided, h.Path, h.TCP, h.GRPC, alone}, c.want)
 	}
-	s.sup.fallBack(Spec{App: "a", Mode: ModePort})
+	sl.fallBack(Spec{App: "a", Mode: ModePort})
 	s.want("after the operator has chosen a mode", s.sup.Uncaught(), "map[]")
+}
+
+func TestPortMoveHoldsForOneSlotAndRelease(t *testing.T) {
+	s := newIdleSupervisor(t)
+	moved, other := s.add("a").slot, s.add("a").slot
+	moved.portMove.Store(&portMove{release: 1, uncaught: Uncaught{Lacks: "_listen2"}})
+	spec := Spec{App: "a", Mode: ModeCluster, Release: 1}
+	s.want("its slot", moved.fallBack(spec).Mode, ModePort)
+	s.want("another slot", other.fallBack(spec).Mode, ModeCluster)
+	s.want("another release", moved.fallBack(Spec{App: "a", Mode: ModeCluster, Release: 2}).Mode, ModeCluster)
+	s.sup.uncaught.set("a", Uncaught{Seen: true})
+	s.want("beside a suspicion", moved.fallBack(spec).Uncaught.Lacks, "_listen2")
+	s.sup.uncaught.set("a", Uncaught{Alone: true})
+	s.want("beside an app that ignores PORT", moved.fallBack(spec).Uncaught.Alone, true)
 }
 
 func TestOnlyWorkerMovesToTheLowestSlotLeft(t *testing.T) {

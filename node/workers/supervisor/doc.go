@@ -20,5 +20,5 @@
 //   - the program behind a launcher: servingprocess.go and envfile.go
 //   - automatic replacements: monitor.go, rounds.go, heartbeats.go and jobs.go, with the package policy
 //   - upgrades: record.go, inactiveslots.go and adopt.go
-//   - ports that the node does not have: portconflict.go, uncaught.go, unsupported.go and exposed.go
+//   - ports that the node does not have: portconflict.go, fallback.go, uncaught.go, unsupported.go and exposed.go
 package supervisor

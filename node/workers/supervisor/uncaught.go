@@ -7,36 +7,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"meshnode/node/host/processes/procfs"
-	"meshnode/node/workers/supervisor/nodeipc"
 )
 
 // A worker in mode cluster that binds its ports past its channel is uncaught: a program that is no Node.js behind npm start, a Node.js
 // without its NODE_OPTIONS. The first such worker of an app gets the port, the second ends because it is taken. That end is what
 // is acted on here, in two steps: the app's workers start in mode port, each with a PORT of its own; and where one ends in that
 // way again, because it ignores PORT, the worker that has the port stays, alone.
-
-// Uncaught is an app whose workers bind their ports by themselves.
-type Uncaught struct {
-	Addrs []string `json:"Addrs"` // where a worker was seen listening, "host:port" or ":port"; none if it only met our own listener there.
-	Taken []string `json:"Taken"` // the node's own listeners that a worker has named as taken.
-	Seen  bool     `json:"Seen"`  // no worker has met another one yet, and nothing was done.
-	Alone bool     `json:"Alone"` // its workers ignore PORT, so that one can run.
-	Slot  int      `json:"Slot"`  // of that single worker.
-	// Lacks is set if the cause is an unsupported Node.js. The preload then moves the app's main listener to PORT.
-	Lacks string           `json:"Lacks,omitempty"`
-	Move  nodeipc.PortMove `json:"Move,omitzero"`
-}
-
-// Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.
-func (u Uncaught) Wanted() []string {
-	if len(u.Addrs) > 0 {
-		return u.Addrs
-	}
-	return u.Taken
-}
 
 // Guess is what is supposed, or not known, of a Node worker's ports.
 type Guess struct {
@@ -46,76 +24,6 @@ type Guess struct {
 	Clients   []string `json:"Clients"` // the app's client addresses, given and learned, in mode cluster: they are open here.
 	// Uncaught: set by the supervisor where it starts the worker in mode port though mode cluster is asked for.
 	Uncaught *Uncaught `json:"Uncaught"`
-}
-
-// uncaughtApps are the uncaught apps of this node.
-type uncaughtApps struct {
-	mu   sync.Mutex
-	apps map[string]Uncaught
-}
-
-func (a *uncaughtApps) get(app string) (Uncaught, bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	u, ok := a.apps[app]
-	return u, ok
-}
-
-func (a *uncaughtApps) set(app string, u Uncaught) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.apps == nil {
-		a.apps = make(map[string]Uncaught)
-	}
-	a.apps[app] = u
-}
-
-func (a *uncaughtApps) forget(app string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.apps, app)
-}
-
-// Uncaught returns the apps whose workers here bind their ports by themselves.
-func (s *Supervisor) Uncaught() map[string]Uncaught {
-	s.uncaught.mu.Lock()
-	defer s.uncaught.mu.Unlock()
-	out := make(map[string]Uncaught, len(s.uncaught.apps))
-	for app, u := range s.uncaught.apps {
-		out[app] = u
-	}
-	return out
-}
-
-// asksCluster reports whether a spec asks for mode cluster, whatever became of that.
-func (s Spec) asksCluster() bool { return s.Mode == ModeCluster || s.Uncaught != nil }
-
-// fallBack changes what an uncaught app's worker is started with.
-func (s *Supervisor) fallBack(spec Spec) Spec {
-	u, ok := s.uncaught.get(spec.App)
-	switch {
-	case !ok:
-	case !spec.asksCluster(): // the operator has said how it is to run
-		s.uncaught.forget(spec.App)
-	case !u.Seen:
-		return spec.inModePort(u)
-	}
-	return spec
-}
-
-func (s Spec) inModePort(u Uncaught) Spec {
-	s.Mode, s.Serves, s.Port, s.WaitReady = ModePort, !u.Alone, 0, false // its word would come over the channel
-	s.Uncaught, s.Undecided = &u, false
-	if u.Alone {
-		s.Health.Path, s.Health.TCP, s.Health.GRPC = "", false, false // the port to ask is unknown
-	}
-	return s
-}
-
-// alone reports whether a worker with this spec must not run beside another of its app.
-func (s *Supervisor) alone(spec Spec) (Uncaught, bool) {
-	u, ok := s.uncaught.get(spec.App)
-	return u, ok && u.Alone && spec.asksCluster()
 }
 
 // collided takes in that a worker ended because a port that it binds by itself is taken. It reports whether the slot is to begin again at
@@ -235,25 +143,6 @@ func (p *workerProcess) see() {
 func (p *workerProcess) caught() {
 	if u, ok := p.sup.uncaught.get(p.App); !p.startup.askedForPort.Swap(true) && ok && u.Seen {
 		p.sup.uncaught.forget(p.App)
-	}
-}
-
-// bequeath gives the place of an app's only worker to another slot when its own is gone. The supervisor's lock is held.
-func (s *Supervisor) bequeath(gone *slot) {
-	left := s.slots[gone.app]
-	u, ok := s.uncaught.get(gone.app)
-	switch {
-	case !ok:
-	case len(left) == 0:
-		s.uncaught.forget(gone.app)
-	case u.Alone && u.Slot == gone.index:
-		for i := range left {
-			if u.Slot == gone.index || i < u.Slot {
-				u.Slot = i
-			}
-		}
-		s.uncaught.set(gone.app, u)
-		left[u.Slot].offer(vacancyEvent{})
 	}
 }
 

@@ -15,12 +15,6 @@ const (
 	mainPortWait = 3 * time.Second
 )
 
-// portMove is what a slot has learned about one release. Another release may have another port, or another Node.js.
-type portMove struct {
-	release  uint64
-	uncaught Uncaught
-}
-
 // NoteUnsupported finds the main port of a worker whose listen calls cannot be intercepted, and has the worker started again in mode port.
 // It ranks ports as the data plane does: the configured one, then a public one, then the first.
 func (h ipcHandler) NoteUnsupported(call nodeipc.Unsupported) nodeipc.ListenVerdict {
@@ -74,15 +68,6 @@ func (p *workerProcess) restartInModePort(main nodeipc.Unsupported) {
 	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
 	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
 	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.findKillTimeout()) })
-}
-
-// applyPortMove changes a spec to mode port if an earlier worker of its release has asked for that.
-func (s *slot) applyPortMove(spec Spec) Spec {
-	move := s.portMove.Load()
-	if move == nil || move.release != spec.Release || spec.Mode != ModeCluster {
-		return spec
-	}
-	return spec.inModePort(move.uncaught)
 }
 
 // findLack returns what the worker's Node.js lacks, or "".

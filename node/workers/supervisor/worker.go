@@ -81,7 +81,7 @@ func (s *slot) newWorker(r workerRecord) *workerProcess {
 
 // startWorker launches a worker. fallBack switches the spec to a private port if the app is known to bind its ports itself.
 func (s *slot) startWorker(spec Spec) (p *workerProcess, err error) {
-	spec = s.sup.fallBack(s.applyPortMove(spec))
+	spec = s.fallBack(spec)
 	files, number := s.sup.o.Files, int(s.sup.starts.Add(1))
 	if files != nil {
 		if err := files.BeforeStart(spec); err != nil {
