@@ -14,7 +14,7 @@ var purePackages = []string{"balancer", "balancer/confine", "balancer/fairness",
 	"balancer/sim", "balancer/sim/traffic", "store/spec", "store/fsm", "node/cluster/deployment"}
 
 // pureFiles are pure in packages that are not.
-var pureFiles = []string{"plan.go", "voters.go", "inputs.go", "turns.go", "decide.go"}
+var pureFiles = []string{"plan.go", "voters.go", "inputs.go", "turns.go", "decide.go", "uptime.go"}
 
 // impureImports have no place in pure code; "..." for a path and all below it.
 var impureImports = confined{what: []string{"net...", "os...", "syscall", "crypto/rand", "io/fs", "os/...", "runtime...", sysUnix, hclog, armon}}

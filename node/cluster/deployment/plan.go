@@ -27,8 +27,8 @@ type Server struct {
 
 // Tracker holds the timers of one deployment. It is lost when the leader changes, which only restarts the timers.
 type Tracker struct {
-	since   map[string]time.Duration // by condition: when it became true
-	crashes map[string]int           // by app: number of failed exits at the time its workers first became ready
+	since map[string]time.Duration // by condition: when it became true
+	exits map[string][]api.Exit    // by app: its exits at the time its workers first became ready
 }
 
 // trueFor returns how long the condition named by key has been continuously true.

@@ -65,8 +65,9 @@ func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict
 		complete = complete && p.State == api.StateDone
 	}
 	complete = complete && isPlaced(app, v, reports)
-	if crash, ok := findCrashAfterReady(app, reports, complete, t); ok && needsSettling(d, item) {
-		return failVerdict(crash.Node, "its workers fail after they were ready: "+crash.Reason, nil)
+	uptime := t.judgeUptime(d, app, reports, complete)
+	if uptime.Crash != nil && needsSettling(d, item) {
+		return failVerdict(uptime.Crash.Node, "its workers fail after they were ready: "+uptime.Crash.Reason, nil)
 	}
 	limit := readyTimeout
 	if app.IsJobWithoutClients() { // it moves or stops only after its run
@@ -77,7 +78,7 @@ func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict
 		return failVerdict("", fmt.Sprintf("its workers are not ready after %s", limit), nil)
 	case !complete:
 		return verdict{}
-	case needsSettling(d, item) && minUptimeSeconds(app, reports) < d.Settle:
+	case needsSettling(d, item) && uptime.Remaining > 0:
 		return verdict{phase: phaseReady}
 	}
 	return verdict{action: fsm.Finish}
@@ -115,36 +116,26 @@ func isPlaced(app spec.App, v View, reports []*api.LocalStatus) bool {
 	return app.Stopped || placed == app.Placement.Total
 }
 
-func findCrashAfterReady(app spec.App, reports []*api.LocalStatus, isReady bool, t *Tracker) (api.Exit, bool) {
-	var crashes []api.Exit
+// judgeUptime counts no crash from before the app was first ready, because the supervisor judges failed starts.
+func (t *Tracker) judgeUptime(d spec.Deployment, app spec.App, reports []*api.LocalStatus, isReady bool) reconcile.UptimeVerdict {
+	var workers []api.WorkerStatus
+	var exits []api.Exit
 	for _, r := range reports {
-		for _, exit := range r.Exits {
-			if exit.App == app.Name && exit.Release == app.Release && exit.Failed {
-				crashes = append(crashes, exit)
-			}
+		workers = append(workers, r.Workers...)
+		exits = append(exits, r.Exits...)
+	}
+	exits = slices.DeleteFunc(exits, func(exit api.Exit) bool { return exit.App != app.Name }) // keeps the baselines small
+	baseline, wasReady := t.exits[app.Name]
+	if !wasReady {
+		baseline = exits
+	}
+	if isReady {
+		if t.exits == nil {
+			t.exits = make(map[string][]api.Exit)
 		}
+		t.exits[app.Name] = baseline
 	}
-	baseline, known := t.crashes[app.Name]
-	if !known && isReady {
-		if t.crashes == nil {
-			t.crashes = make(map[string]int)
-		}
-		t.crashes[app.Name] = len(crashes)
-	}
-	if !known || len(crashes) <= baseline {
-		return api.Exit{}, false
-	}
-	return slices.MaxFunc(crashes, func(a, b api.Exit) int { return a.Time.Compare(b.Time) }), true
-}
-
-func minUptimeSeconds(app spec.App, reports []*api.LocalStatus) float64 {
-	uptime := float64(spec.MaxTimeout)
-	for _, r := range reports {
-		for _, w := range r.Workers {
-			if w.App == app.Name && w.PID > 0 && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby) {
-				uptime = min(uptime, w.Uptime)
-			}
-		}
-	}
-	return uptime
+	rule := reconcile.UptimeRule{App: app.Name, MinUptime: time.Duration(d.Settle * float64(time.Second)),
+		Counted: reconcile.ReadyWorkers, Release: app.Release, Baseline: baseline}
+	return reconcile.JudgeUptime(rule, workers, exits)
 }

@@ -4,18 +4,18 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/evidence"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
-// minObservedSeconds is how long a worker runs before it is judged. It matters only if the deployment has not waited longer.
-const minObservedSeconds = 1
+// minObservedTime is how long a worker runs before it is judged. It matters only if the deployment has not waited longer.
+const minObservedTime = time.Second
 
 // triedReleases has the release of each observed app whose front page was requested.
 type triedReleases map[string]uint64
@@ -124,8 +124,9 @@ func (l *Leader) findLiveServer(c *spec.Cluster, app spec.App) string {
 	return ""
 }
 
+// hasSettled does not mind crashes: it asks only whether the present worker has run long enough to be looked at.
 func hasSettled(app spec.App, report api.LocalStatus) bool {
-	isYoung := func(w api.WorkerStatus) bool { return w.App == app.Name && w.PID > 0 && w.Uptime < minObservedSeconds }
-	return report.Member.AppliedIndex >= app.Modified && report.Progress[app.Name].State == api.StateDone &&
-		!slices.ContainsFunc(report.Workers, isYoung)
+	isDone := report.Member.AppliedIndex >= app.Modified && report.Progress[app.Name].State == api.StateDone
+	rule := reconcile.UptimeRule{App: app.Name, MinUptime: minObservedTime, Counted: reconcile.AllProcesses}
+	return isDone && reconcile.JudgeUptime(rule, report.Workers, nil).Remaining == 0
 }

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"slices"
 	"time"
 
 	"meshnode/node/portable/api"
+	"meshnode/node/workers/reconcile"
 )
 
 // DefaultSettle is how long workers with no previous release must stay up. Apps that cannot reach their database often exit in seconds.
@@ -17,12 +16,13 @@ const DefaultSettle = 4 * time.Second
 // awaitSettled waits until the app's youngest worker has been up for w.Settle. It fails if a worker fails in the meantime.
 func (w *watcher) awaitSettled(ctx context.Context, o Outcome) (Outcome, error) {
 	workers, err := api.Ask(ctx, w.Client, api.OpWorkers, api.WorkersQuery{App: o.App})
-	remaining, timeout := w.Settle-shortestUptime(workers), w.Wait
-	if err == nil && remaining <= 0 {
+	rule := reconcile.UptimeRule{MinUptime: w.Settle, Counted: reconcile.ReadyAndComingWorkers}
+	remaining := reconcile.JudgeUptime(rule, workers, nil).Remaining
+	if err == nil && remaining == 0 {
 		return o, nil
 	}
 	w.quiet, w.strict = true, true
-	settleCtx, cancel := context.WithTimeout(ctx, min(remaining, timeout))
+	settleCtx, cancel := context.WithTimeout(ctx, min(remaining, w.Wait))
 	defer cancel()
 	var fault error
 	err = WatchUntil(settleCtx, api.Watch(settleCtx, w.Client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App),
@@ -35,25 +35,10 @@ func (w *watcher) awaitSettled(ctx context.Context, o Outcome) (Outcome, error) 
 		return o, fault
 	case settleCtx.Err() == nil || ctx.Err() != nil:
 		return o, wrapWaitError(o.App, err)
-	case w.SettleGiven && remaining > timeout:
+	case w.SettleGiven && remaining > w.Wait:
 		return o, wrapWaitError(o.App, w.timeoutError())
 	}
 	return w.awaitOutcome(ctx, o)
-}
-
-func shortestUptime(workers []api.WorkerStatus) time.Duration {
-	up := time.Duration(math.MaxInt64)
-	for _, w := range workers {
-		switch w.Status {
-		case api.WorkerReady, api.WorkerStandby:
-			if w.PID > 0 { // a static site has no process
-				up = min(up, time.Duration(w.Uptime*float64(time.Second)))
-			}
-		case "starting", "backoff":
-			up = 0
-		}
-	}
-	return up
 }
 
 // findNewFailure fails if a worker has failed since the first call. The leader handles rollouts in progress (Open) unless paused (Held).
@@ -63,11 +48,11 @@ func (w *watcher) findNewFailure(ctx context.Context, o Outcome) error {
 		return nil //nolint:nilerr // without an answer nothing is known to have failed
 	}
 	w.baseline = cmp.Or(w.baseline, &desc)
-	for _, exit := range desc.Exits { // newest first
-		if exit.Failed && exit.Release == o.Release && !slices.Contains(w.baseline.Exits, exit) {
-			return fmt.Errorf("%s: its workers fail after they were ready (%s: %s); look with: meshnode logs %s",
-				o.App, exit.Node, exit.Reason, api.ShellQuote(o.App))
-		}
+	rule := reconcile.UptimeRule{Release: o.Release, Baseline: w.baseline.Exits}
+	crash := reconcile.JudgeUptime(rule, nil, desc.Exits).Crash
+	if crash == nil {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%s: its workers fail after they were ready (%s: %s); look with: meshnode logs %s",
+		o.App, crash.Node, crash.Reason, api.ShellQuote(o.App))
 }
