@@ -26,7 +26,7 @@ func (c *confiner) classify(info *PickInfo) {
 	if c.tracker.Check(info.Now) {
 		c.updateReserved()
 	}
-	info.Subject.IsStable = c.set.Trial.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !c.set.Trial.Here)
+	info.Subject.IsStable = c.set.Canary.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !c.set.Canary.Here)
 	info.class = c.tracker.Classify(info.Subject)
 	a := info.attempt
 	if a != nil && !a.isCounted && !a.Forwarded {

@@ -50,7 +50,7 @@ const (
 	WhyHungHere                   // WhyHungHere: the workers here accept nothing, those of the peer do.
 	WhyHungThere                  // WhyHungThere: the peer's workers accept nothing, those here do.
 	WhyCookie                     // WhyCookie: the client belongs there.
-	WhyTrial                      // WhyTrial: a release on trial has its share of the connections.
+	WhyCanary                     // WhyCanary: a canary has its share of the connections.
 	WhySuspect                    // WhySuspect: the other choice fails more requests than the others.
 	WhyConfined                   // WhyConfined: requests like it harm others.
 	WhyNear                       // WhyNear: the other servers are distant, and the workers here have time.

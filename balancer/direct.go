@@ -154,7 +154,7 @@ func (p *Picker) room(now time.Time, peers *peerSet) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.set.MaxConnections > 0 || p.set.SoftLimit > 0 || p.set.Trial.Share > 0:
+	case p.set.MaxConnections > 0 || p.set.SoftLimit > 0 || p.set.Canary.Share > 0:
 		return 0
 	case p.queue.isOverloaded(&p.set, now):
 		return Overloaded

@@ -16,7 +16,7 @@
 // peers.go (what peers say, and how it ages), links.go (which peers
 // can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), distance.go (distant peers),
 // hosts.go and herding.go (large clusters), openstreams.go, streampacing.go and streamends.go (WebSockets and event streams:
-// streamManager), sticky.go (sticky clients), trial.go
+// streamManager), sticky.go (sticky clients), canary.go
 // (canary releases), attempt.go, queue.go and order.go (waiting clients), queuepolicy.go (admission and deadlines) with its measures
 // backlog.go, demand.go and overload.go, failures.go and gate.go (requests), lines.go (their queues), tracking.go and confinement.go
 // (harmful requests: confiner), activity.go (when the node last placed a connection), decision.go and explain.go (how it came about),

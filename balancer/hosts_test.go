@@ -36,7 +36,7 @@ func TestStickyClientReachesAServerThatIsNotFollowed(t *testing.T) {
 	}
 	first.Done(DoneInfo{Now: r.n, Failed: true})
 	r.refused(info, ErrBusy) // it may be restarting
-	r.n = r.n.Add(trialEvery)
+	r.n = r.n.Add(probeEvery)
 	r.must(info, node(30)).Done(DoneInfo{Now: r.n})
 
 	r.b.SetLink(node(1), false)

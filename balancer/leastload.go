@@ -85,7 +85,7 @@ func (v *view) forwards(p *peerApp, c time.Duration) (bool, Reason) {
 	case v.rank > r && v.rank == rankHung:
 		return true, WhyHungHere
 	case max(v.rank, r) == rankOther && v.rank != r:
-		return v.rank > r, WhyTrial
+		return v.rank > r, WhyCanary
 	case max(v.rank, r) == rankSuspect && v.rank != r:
 		return v.rank > r, WhySuspect
 	case v.rank > r, v.rank == r && c+v.times(v.set.Margin)+v.doubt() < v.cost(v.self):

@@ -53,9 +53,9 @@ func TestForwardedStickyRequestIsNeverReturned(t *testing.T) {
 }
 
 func TestRequestWaitsForItsSideOfACanary(t *testing.T) {
-	r := newThreadRig(t, func(s *Settings) { s.Trial = Trial{Share: 50, Here: true, Nodes: " self "} })
+	r := newThreadRig(t, func(s *Settings) { s.Canary = Canary{Share: 50, Here: true, Nodes: " self "} })
 	r.peer("stable")
-	canary := PickInfo{Request: true, Side: TrialSide}
+	canary := PickInfo{Request: true, Side: CanarySide}
 	r.must(canary, "a")
 	r.must(canary, "b")
 	r.waitsOn(r.newWaiter(canary), ErrFull)

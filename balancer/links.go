@@ -14,8 +14,8 @@ const (
 	ejectMax   = 30 * time.Second
 	// ejectShare is the largest part of the peers that are heard that may be ejected at a time; of one, it is that one.
 	ejectShare = 0.5
-	// trialEvery is the least time between two connections sent to a peer that is ejected, or was and has not answered since.
-	trialEvery = 500 * time.Millisecond
+	// probeEvery is the least time between two connections sent to a peer that is ejected, or was and has not answered since.
+	probeEvery = 500 * time.Millisecond
 )
 
 // link is what is known about the way to one peer.
@@ -28,7 +28,7 @@ type link struct {
 	tried     time.Time     // when the last connection was sent there that it did not answer
 	failures  int           // in a row, each of which led to an ejection
 	hasMissed bool          // a time limit, since its link came up
-	trial     bool          // one connection is on its way to see whether the peer answers again
+	probe     bool          // one connection is on its way to see whether the peer answers again
 	answers   uint64        // how often it has answered (count)
 	recordAt  time.Time     // when its last load record came
 	heardAt   time.Time     // the same while the link was up; gossip brings records also while it is down
@@ -127,7 +127,7 @@ func (l *links) usable(peer string, now time.Time, last bool) bool {
 	case k == nil, k.failures == 0:
 		return true
 	case last:
-		return now.Sub(k.tried) >= trialEvery
+		return now.Sub(k.tried) >= probeEvery
 	}
 	return !now.Before(k.shutUntil)
 }
@@ -142,7 +142,7 @@ func (l *links) sent(peer string, now time.Time) (answers uint64) {
 	}
 	k.tried = now
 	if !now.Before(k.shutUntil) {
-		k.trial, k.shutUntil = true, now.Add(trialEvery)
+		k.probe, k.shutUntil = true, now.Add(probeEvery)
 	}
 	return k.answers
 }
@@ -172,7 +172,7 @@ func (l *links) answered(peer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k := l.peers[peer]; k != nil {
-		k.shutUntil, k.tried, k.failures, k.trial, k.answers = time.Time{}, time.Time{}, 0, false, k.answers+1
+		k.shutUntil, k.tried, k.failures, k.probe, k.answers = time.Time{}, time.Time{}, 0, false, k.answers+1
 	}
 }
 
@@ -183,7 +183,7 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.peers[peer]
-	if k == nil || now.Before(k.shutUntil) && !k.trial || k.answers != answers {
+	if k == nil || now.Before(k.shutUntil) && !k.probe || k.answers != answers {
 		return
 	}
 	heard, out := 0, 0
@@ -201,7 +201,7 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	}
 	d := min(ejectFirst<<min(k.failures, 10), ejectMax)
 	k.failures, k.hasMissed = k.failures+1, true
-	k.trial, k.tried, k.shutUntil = false, now, now.Add(d)
+	k.probe, k.tried, k.shutUntil = false, now, now.Add(d)
 	l.ejections.Add(1)
 }
 

@@ -27,11 +27,11 @@ func TestEjection(t *testing.T) {
 		elsewhere()
 		r.n = r.n.Add(1)
 	}
-	trial := r.must(PickInfo{}, "b") // one goes and the others wait for what becomes of it
+	probe := r.must(PickInfo{}, "b") // one goes and the others wait for what becomes of it
 	elsewhere()
-	trial.Taken()
+	probe.Taken()
 	a := r.must(PickInfo{}, "b")
-	trial.Done(DoneInfo{Now: r.n})
+	probe.Done(DoneInfo{Now: r.n})
 	a.Done(DoneInfo{Now: r.n, Failed: true})
 	r.n = r.n.Add(ejectFirst)
 	r.must(PickInfo{}, "b").Done(DoneInfo{Now: r.n, Refused: true}) // the back-off began anew; a refusal is an answer
@@ -77,7 +77,7 @@ func TestNobodyElse(t *testing.T) {
 	for range 5 {
 		r.must(PickInfo{}, "b").Done(DoneInfo{Now: r.n, Failed: true})
 		r.refused(PickInfo{}, ErrNoTarget)
-		r.n = r.n.Add(trialEvery)
+		r.n = r.n.Add(probeEvery)
 	}
 	r.p.SetWorkers([]Worker{{ID: "w"}})
 	r.must(PickInfo{}, "w").Done(DoneInfo{Now: r.n})

@@ -62,7 +62,7 @@ func (p *Picker) Configure(s Settings) {
 		return
 	}
 	p.set, p.policy = s, policyOf(s.Policy)
-	p.confiner.tracker.Configure(confine.Settings{Off: s.NoConfine, Release: s.Release, Concurrency: s.Concurrency, Canary: s.Trial.Nodes,
+	p.confiner.tracker.Configure(confine.Settings{Off: s.NoConfine, Release: s.Release, Concurrency: s.Concurrency, Canary: s.Canary.Nodes,
 		IsReplacing: s.Rolling && !s.Held})
 	p.hashed = s
 	p.hashed.Policy = PolicyHash

@@ -52,8 +52,8 @@ type Settings struct {
 	Rolling bool
 	// Held tells that the rollout waits to be promoted.
 	Held bool
-	// Trial is a release that has a share of the connections.
-	Trial Trial
+	// Canary is a release that has a share of the connections.
+	Canary Canary
 }
 
 // Defaults of Settings; DESIGN.md says where each comes from.

@@ -38,7 +38,7 @@ type PickInfo struct {
 	Patient bool
 	// Early tells that this node has begun a moment ago and may not have heard of all peers yet.
 	Early bool
-	// Side is the release that the client is to stay with while one is on trial. With AnySide it is drawn.
+	// Side is the release that the client is to stay with while one is a canary. With AnySide it is drawn.
 	Side Side
 	// Request is set for an HTTP request, whose answer is reported with PickResult.RecordResponse.
 	Request bool

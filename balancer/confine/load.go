@@ -2,7 +2,7 @@ package confine
 
 import "time"
 
-// load is what the requests of a trial ask for.
+// load is what the requests of an experiment ask for.
 type load struct {
 	since, countedAt, fittedAt time.Time
 	arrivals                   float64       // of this server's clients; fades with loadMemory
@@ -35,15 +35,15 @@ func (l *load) measureRate(now time.Time) float64 {
 	return l.arrivals * fadeFactor(now.Sub(l.countedAt), loadMemory) / window
 }
 
-// wouldFit reports whether the requests of a trial wait only because one place on each worker is left to the victims. They then get that
+// wouldFit reports whether the requests of an experiment wait only because one place on each worker is left to the victims. They then get that
 // place too, or the limit would turn a busy route into an overloaded one.
 func (t *Tracker) wouldFit(rec *record, workers func() int, now time.Time) bool {
 	if rec.load.took == 0 || now.Sub(rec.load.since) < ReportInterval+time.Second {
-		return rec.Trial.HasFitted
+		return rec.Experiment.HasFitted
 	}
 	requests, slots := t.sumDemand(rec.Key, 2*ReportInterval, now)
-	if requests*rec.load.took.Seconds() < clearExcess*float64((rec.Trial.SafeLimit+1)*max(slots, workers())) {
+	if requests*rec.load.took.Seconds() < clearExcess*float64((rec.Experiment.SafeLimit+1)*max(slots, workers())) {
 		rec.load.fittedAt = now
 	}
-	return now.Sub(rec.load.fittedAt) < longestPeak || rec.Trial.HasFitted && now.Sub(rec.load.since) < longestPeak
+	return now.Sub(rec.load.fittedAt) < longestPeak || rec.Experiment.HasFitted && now.Sub(rec.load.since) < longestPeak
 }

@@ -114,7 +114,7 @@ func (t *Tracker) HasRoom(r *Request, workerID string, now time.Time) bool {
 		return !now.Before(rec.resumesAt)
 	}
 	taken := w.countConfined(now)
-	if taken < rec.Limit || rec.load.fits && taken <= rec.Trial.SafeLimit {
+	if taken < rec.Limit || rec.load.fits && taken <= rec.Experiment.SafeLimit {
 		return true
 	}
 	// Requests that have had twice their time to compute are waiting for something else, and the event loop would idle.

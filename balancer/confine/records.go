@@ -50,7 +50,7 @@ type Record struct {
 	Detail string `json:"detail"`
 	Sender uint32 `json:"sender"`
 
-	Trial Trial `json:"trial"`
+	Experiment Experiment `json:"trial"`
 
 	// Servers send ages, because their clocks differ.
 	Age  time.Duration `json:"age"`

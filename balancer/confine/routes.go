@@ -24,7 +24,7 @@ type route struct {
 	id        uint32
 	isSection bool // it stands for the routes of a section that were seen only once
 	open      int
-	isVictim  bool // in a trial, which compares it with what was usual before
+	isVictim  bool // in an experiment, which compares it with what was usual before
 
 	samples    int
 	usual      time.Duration // until the response begins

@@ -27,7 +27,7 @@ func (t *Tracker) checkSlowdown(now time.Time) (hasVictims bool) {
 			victims = slices.DeleteFunc(victims, func(r *Request) bool { return !isOther(r) })
 			if len(row) >= minVictims {
 				hasVictims = true
-				t.judgeTrials(row[:min(len(row), maxTried)], now)
+				t.judgeExperiments(row[:min(len(row), maxTried)], now)
 				t.blameCrowd(row, now)
 			}
 		}
@@ -67,7 +67,7 @@ func (r *route) mayHaveDelayed(victim *route) bool {
 	return wasSlowFirst || isFlooded
 }
 
-// blameCrowd begins a trial if more requests of one kind were ahead of the first victims than their route is known to bear. If not, the
+// blameCrowd begins an experiment if more requests of one kind were ahead of the first victims than their route is known to bear. If not, the
 // route is late for another reason, and what piles up later is an effect.
 func (t *Tracker) blameCrowd(row []*Request, now time.Time) {
 	route := row[0].route
@@ -84,8 +84,8 @@ func (t *Tracker) blameCrowd(row []*Request, now time.Time) {
 		}
 		key := t.findCommonKey(crowd, victim)
 		if key != "" && len(row)-i >= minVictims {
-			trial := t.startTrial(victim, crowd[0].route, now)
-			t.confineLoad(Record{Key: key, Harm: Slows, Limit: trial.SafeLimit, Trial: trial}, now)
+			experiment := t.startExperiment(victim, crowd[0].route, now)
+			t.confineLoad(Record{Key: key, Harm: Slows, Limit: experiment.SafeLimit, Experiment: experiment}, now)
 			return
 		}
 	}
@@ -156,7 +156,7 @@ func (t *Tracker) findCommonKey(crowd []*Request, victim *Request) string {
 	return ""
 }
 
-// confineLoad leaves a key alone that was cleared a moment ago, or a trial that has failed would begin again at once.
+// confineLoad leaves a key alone that was cleared a moment ago, or an experiment that has failed would begin again at once.
 func (t *Tracker) confineLoad(verdict Record, now time.Time) {
 	rec := t.findOrAddRecord(verdict.Key)
 	if rec == nil || rec.Confined || rec.Term == clearedTerm {

@@ -19,7 +19,7 @@ type Canary struct {
 
 func (c *Canary) sideOf(node string) balancer.Side {
 	if slices.Contains(c.Nodes, node) {
-		return balancer.TrialSide
+		return balancer.CanarySide
 	}
 	return balancer.StableSide
 }
@@ -27,7 +27,7 @@ func (c *Canary) sideOf(node string) balancer.Side {
 // canaryVisit is the per-request state while a canary is active.
 type canaryVisit struct {
 	*Canary
-	side       balancer.Side // side that should serve the request; TrialSide is the canary
+	side       balancer.Side // side that should serve the request; CanarySide is the canary
 	cookieSide balancer.Side // side in the client's cookie; AnySide if it has none
 	secure     bool          // the client uses TLS
 	wantsPage  bool          // the client accepts HTML
@@ -49,7 +49,7 @@ func (c *Canary) newVisit(s *shard, r *http1.Request, rt *routeResult) *canaryVi
 	}
 	if value := findCookie(r, c.Cookie); value != "" {
 		for _, key := range s.engine.opts.Secrets() {
-			for _, side := range [...]balancer.Side{balancer.StableSide, balancer.TrialSide} {
+			for _, side := range [...]balancer.Side{balancer.StableSide, balancer.CanarySide} {
 				if value == v.cookieValue(s, key, side) {
 					v.cookieSide = side
 				}
@@ -60,7 +60,7 @@ func (c *Canary) newVisit(s *shard, r *http1.Request, rt *routeResult) *canaryVi
 	case v.cookieSide != balancer.AnySide || c.Share == 0:
 		v.side = v.cookieSide
 	case randUint64()%100 < uint64(c.Share):
-		v.side = balancer.TrialSide
+		v.side = balancer.CanarySide
 	default:
 		v.side = balancer.StableSide
 	}
@@ -117,7 +117,7 @@ func (v *canaryVisit) markResponse(up *upstream, resp *http1.Response) {
 	isFirstCall := v.browser && v.cookieSide == balancer.AnySide && !isCacheable(resp) && !isFile
 	needsCookie := side != v.cookieSide && (isPage || isFirstCall)
 	caching := getHeader(&resp.Message, "cache-control")
-	isCanaryContent := side == balancer.TrialSide && (isPage ||
+	isCanaryContent := side == balancer.CanarySide && (isPage ||
 		isCacheable(resp) && up.target.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
 	if (needsCookie || isCanaryContent) && !bytes.Contains(caching, []byte("no-store")) {
 		replaceCacheHeaders(resp, "private, no-cache")

@@ -30,9 +30,9 @@ func TestCanaryCookieChoosesTheSide(t *testing.T) {
 	}{
 		{100, "1", "new", balancer.StableSide, balancer.StableSide},
 		{100, "1", "old", balancer.StableSide, balancer.StableSide},
-		{0, "1", "new", balancer.TrialSide, balancer.TrialSide},
-		{100, "0", "new", balancer.StableSide, balancer.TrialSide},
-		{0, "1", "unknown", balancer.TrialSide, balancer.AnySide},
+		{0, "1", "new", balancer.CanarySide, balancer.CanarySide},
+		{100, "0", "new", balancer.StableSide, balancer.CanarySide},
+		{0, "1", "unknown", balancer.CanarySide, balancer.AnySide},
 	} {
 		r := requestWith(t, "Cookie: c="+(&Canary{ID: c.id}).cookieValue(s, []byte(c.key), c.cookie)+"\r\n")
 		if got := (&Canary{ID: "1", Cookie: "c", Share: c.share}).newVisit(s, r, &routeResult{}).side; got != c.want {
@@ -45,7 +45,7 @@ func TestCanaryMarksAnswers(t *testing.T) {
 	const page, public, browser = "Content-Type: text/html; charset=utf-8\r\n", "Cache-Control: max-age=60\r\n", "Referer: /\r\n"
 	s, canary := canaryShard(), &Canary{ID: "1", Cookie: "c", Nodes: []string{"b"}}
 	value := func(side balancer.Side) string { return "c=" + canary.cookieValue(s, []byte("new"), side) }
-	stable, trial := value(balancer.StableSide), value(balancer.TrialSide)
+	stable, canaryCookie := value(balancer.StableSide), value(balancer.CanarySide)
 	here, peer := balancer.Target{Kind: balancer.KindWorker, ID: "w"}, balancer.Target{Kind: balancer.KindPeer, ID: "b"}
 	for name, c := range map[string]struct {
 		request, response string
@@ -54,13 +54,13 @@ func TestCanaryMarksAnswers(t *testing.T) {
 		private           bool
 	}{
 		"first page":           {"", page + public, here, stable, true},
-		"page without a type":  {"Accept: text/html\r\n", "", peer, trial, true},
-		"page of other side":   {"Cookie: " + stable + "\r\n", page, peer, trial, true},
+		"page without a type":  {"Accept: text/html\r\n", "", peer, canaryCookie, true},
+		"page of other side":   {"Cookie: " + stable + "\r\n", page, peer, canaryCookie, true},
 		"next stable page":     {"Cookie: " + stable + "\r\n", page + public, here, "", false},
-		"next canary page":     {"Cookie: " + trial + "\r\n", page, peer, "", true},
-		"page that is secret":  {"", page + "Cache-Control: no-store\r\n", peer, trial, false},
+		"next canary page":     {"Cookie: " + canaryCookie + "\r\n", page, peer, "", true},
+		"page that is secret":  {"", page + "Cache-Control: no-store\r\n", peer, canaryCookie, false},
 		"call of a program":    {"", "", peer, "", false},
-		"first call of a tab":  {browser, "", peer, trial, true},
+		"first call of a tab":  {browser, "", peer, canaryCookie, true},
 		"first fetch of a tab": {"Sec-Fetch-Dest: empty\r\n", "", here, stable, true},
 		"later call of a tab":  {browser + "Cookie: " + stable + "\r\n", "", peer, "", false},
 		"file":                 {browser, "Last-Modified: x\r\n", peer, "", false},

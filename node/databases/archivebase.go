@@ -68,7 +68,7 @@ func (s *stream) isBaseDue(t target, now time.Time) bool {
 	// A new base gets past a damaged object. It does not help against other causes, so it is taken once a day.
 	base, _ := t.log.FindCurrentBase()
 	return slices.ContainsFunc(s.archiver.listTenants(), func(r record) bool {
-		return r.Trial.Problem != "" && r.Trial.Time.Sub(time.Unix(base.Time, 0)) > 20*time.Hour
+		return r.Proof.Problem != "" && r.Proof.Time.Sub(time.Unix(base.Time, 0)) > 20*time.Hour
 	})
 }
 

@@ -18,15 +18,15 @@ import (
 
 // Values of api.DatabaseRequest.Kind that confine a recovery to one kind of place.
 const (
-	trialOfServers = "trial-of-servers"
-	trialOfBucket  = "trial-of-bucket"
+	proofOfServers = "trial-of-servers"
+	proofOfBucket  = "trial-of-bucket"
 )
 
-// trialDistance puts a trial's moment before the end of the WAL, so that the recovery has to stop by itself.
-const trialDistance = 30
+// proofDistance puts a test restore's moment before the end of the WAL, so that the recovery has to stop by itself.
+const proofDistance = 30
 
-// trial is the stored JSON of the last attempt to restore a moment.
-type trial struct {
+// proof is the stored JSON of the last attempt to restore a moment.
+type proof struct {
 	Time    time.Time `json:"time"`
 	Problem string    `json:"problem,omitempty"`
 }
@@ -34,7 +34,7 @@ type trial struct {
 // tendArchive is due each hour.
 func (m *backups) tendArchive(ctx context.Context) error {
 	return errors.Join(m.correctArrivals(ctx), m.pruneArchive(ctx), m.tryArchives(ctx, io.Discard, func(r record) bool {
-		return r.Trial.Problem != "" || isBeforeNight(cmp.Or(r.Trial.Time, r.Created), m.now())
+		return r.Proof.Problem != "" || isBeforeNight(cmp.Or(r.Proof.Time, r.Created), m.now())
 	}))
 }
 
@@ -71,7 +71,7 @@ func (m *backups) pruneArchive(ctx context.Context) error {
 
 // tryArchives recovers each instance once, for the first of its databases that is due, and notes the result for all.
 func (m *backups) tryArchives(ctx context.Context, progress io.Writer, isDue func(record) bool) (err error) {
-	tried := make(map[string]trial)
+	tried := make(map[string]proof)
 	for _, r := range m.listBackedUp() {
 		if r.Engine != spec.Postgres || !m.hasServer(r) || !isDue(r) || !m.servers.isUp(r.Node) {
 			continue
@@ -82,12 +82,12 @@ func (m *backups) tryArchives(ctx context.Context, progress io.Writer, isDue fun
 			if ctx.Err() != nil || api.CodeOf(failure) == api.CodeOutdated {
 				continue
 			}
-			result = trial{Time: m.now().UTC(), Problem: summarize(failure)}
+			result = proof{Time: m.now().UTC(), Problem: summarize(failure)}
 			tried[r.Node] = result
 			err = errors.Join(err, failure)
 		}
 		_, saveErr := m.updateRecord(ctx, r, func(current *record) error {
-			current.Trial = result
+			current.Proof = result
 			return nil
 		})
 		err = errors.Join(err, saveErr)
@@ -103,13 +103,13 @@ func (m *backups) tryArchive(ctx context.Context, j job, r record) error {
 	if err != nil {
 		return err
 	}
-	j.Kind = trialOfServers
+	j.Kind = proofOfServers
 	err = m.tryMoment(ctx, j, r, m.places.SurveyServers(ctx, archive.Folder))
-	triesBucket := m.hasBucket() && (m.now().Weekday() == time.Sunday || r.Trial.Problem != "")
+	triesBucket := m.hasBucket() && (m.now().Weekday() == time.Sunday || r.Proof.Problem != "")
 	if err != nil || !triesBucket {
 		return err
 	}
-	j.Kind = trialOfBucket
+	j.Kind = proofOfBucket
 	err = m.tryMoment(ctx, j, r, m.places.SurveyBucket(ctx, archive.Folder))
 	if err != nil {
 		return fmt.Errorf("from the bucket: %s", summarize(err))
@@ -127,7 +127,7 @@ func (m *backups) tryMoment(ctx context.Context, j job, r record, listing copies
 	if m.now().Sub(time.Unix(stays[0].Until, 0)) > time.Hour {
 		return cmp.Or(unread, errors.New("its archive ends at "+formatSecond(stays[0].Until)))
 	}
-	j.At = time.Unix(max(stays[0].Until-trialDistance, stays[0].From), 0)
+	j.At = time.Unix(max(stays[0].Until-proofDistance, stays[0].From), 0)
 	err := m.sourceOfMoment(j, r)(ctx, io.Discard)
 	if err == nil {
 		j.report("%s: a trial has restored the moment %s", r.App, formatSecond(j.At.Unix()))

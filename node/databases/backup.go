@@ -38,7 +38,7 @@ func (m *backups) runWithRoom(ctx context.Context, do func(context.Context) erro
 	return runGuarded(ctx, func() error { return m.checkRoom(m.opts.Folder) }, do)
 }
 
-// storeBackup lists the dump before its trial, so that nothing discards it afterwards.
+// storeBackup lists the dump before its test restore, so that nothing discards it afterwards.
 func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	if !m.engines.IsInstalled(r.Engine) {
 		return api.Errorf(api.CodeNotFound, "", "%v on %s", engine.ErrNotInstalled, m.self)
@@ -68,7 +68,7 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	return nil
 }
 
-// makeRoom keeps nights whose trial fails from filling a disk. The newest of them stays.
+// makeRoom keeps nights whose test restore fails from filling a disk. The newest of them stays.
 func (m *backups) makeRoom(ctx context.Context, j job, r record) {
 	free, total, _ := measureDisk(m.opts.Folder) // the dump reports an unusable folder
 	if !isLowDisk(free, total) || len(r.Unproven) < 2 {
@@ -97,11 +97,11 @@ func (m *backups) proveBackup(ctx context.Context, j job, r record) error {
 	if failure != nil {
 		failure = fmt.Errorf("its trial restore on %s: %w", m.self, failure)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // a trial that was cut off has failed too
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // a test restore that was cut off has failed too
 	defer cancel()
 	var expired []api.DatabaseCopy
 	r, err = m.updateRecord(ctx, r, func(current *record) error {
-		current.recordTrial(j.Copy, failure)
+		current.recordProof(j.Copy, failure)
 		expired = current.expireBackups(m.now())
 		return nil
 	})

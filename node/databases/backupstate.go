@@ -98,8 +98,8 @@ func (m *backups) listFindings(now time.Time) (found []api.Warning) {
 	all := slices.DeleteFunc(m.listBackedUp(), record.isIncomplete)
 	for _, r := range all {
 		found = slices.Concat(found, m.judgeLastBackup(r, now), judgeSize(r))
-		if r.Trial.Problem != "" && m.hasServer(r) {
-			found = append(found, findings.ArchiveUnproven.New(findings.App(r.App), r.Trial.Problem))
+		if r.Proof.Problem != "" && m.hasServer(r) {
+			found = append(found, findings.ArchiveUnproven.New(findings.App(r.App), r.Proof.Problem))
 		}
 	}
 	site, err := m.loadOffSite()
@@ -125,7 +125,7 @@ func (m *backups) judgeLastBackup(r record, now time.Time) []api.Warning {
 		found = findings.BackupFailed.New(about, r.Problem)
 	case now.Sub(since) > maxBackupAge:
 		found = findings.BackupOld.New(about, since.Format(time.DateOnly))
-	case last.Name == "", last.Reason == trialIsOpen && now.Sub(last.Time) < backupTimeout:
+	case last.Name == "", last.Reason == proofIsOpen && now.Sub(last.Time) < backupTimeout:
 		return nil
 	case len(holders) == 0:
 		found = findings.BackupDamaged.New(findings.App(r.App, last.Node))

@@ -65,7 +65,7 @@ type fakeCluster struct {
 	instances []*fakeInstance
 	now       time.Time
 
-	failsDumps, failsTrials, isBucketDown bool
+	failsDumps, failsProofs, isBucketDown bool
 
 	mu     sync.Mutex // guards the fields below, the machine, and the servers' data, while an action runs
 	fault  fault

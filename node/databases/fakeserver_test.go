@@ -121,7 +121,7 @@ func (s *fakeServer) Try(_ context.Context, load engine.Load) error {
 	}
 	return s.step("Try", func() error {
 		dump := s.cluster.findDump(string(text))
-		if dump == nil || s.cluster.failsTrials {
+		if dump == nil || s.cluster.failsProofs {
 			return errInjected
 		}
 		dump.hasPassed = true

@@ -80,7 +80,7 @@ func (m *model) runNight() {
 	m.setClock(0)
 	before := len(m.dumps)
 	err := m.findLeader().backups.takeDueBackups(m.t.Context())
-	isWell := m.canDump() && !m.failsTrials && !m.isBucketDown
+	isWell := m.canDump() && !m.failsProofs && !m.isBucketDown
 	m.require(isWell == (err == nil), "all is well: %t, but the result is %v", isWell, err)
 	m.require(!m.canDump() || len(m.dumps) == before+1, "it took %d dumps", len(m.dumps)-before)
 	_, hasSet := m.objects[api.SetPrefix+m.now.Format(nameFormat)+"-"+testClusterID+completeObject]
@@ -103,7 +103,7 @@ func (m *model) runDay() {
 	if m.day%50 == 40 {
 		m.findHome().data[""] = ""
 	}
-	events := []func(){m.backUpByHand, m.restore, m.move, m.failTrials, m.failDumps, m.stopServer, m.loseServer, m.stopBucket, m.jumpClock}
+	events := []func(){m.backUpByHand, m.restore, m.move, m.failProofs, m.failDumps, m.stopServer, m.loseServer, m.stopBucket, m.jumpClock}
 	choice := m.random.IntN(2 * len(events))
 	m.event = "a quiet day"
 	if choice < len(events) {
@@ -112,7 +112,7 @@ func (m *model) runDay() {
 }
 
 func (m *model) heal() {
-	m.failsDumps, m.failsTrials, m.isBucketDown, m.clockError = false, false, false, 0
+	m.failsDumps, m.failsProofs, m.isBucketDown, m.clockError = false, false, false, 0
 	for _, s := range m.servers {
 		s.isDown = false
 	}
@@ -125,9 +125,9 @@ func (m *model) beginTrouble(event string, longest int) {
 	}
 }
 
-func (m *model) failTrials() {
+func (m *model) failProofs() {
 	m.beginTrouble("trials began to fail", 12)
-	m.failsTrials = true
+	m.failsProofs = true
 }
 
 func (m *model) failDumps() {
@@ -223,7 +223,7 @@ func (m *model) move() {
 // finishChange takes the backup that the command line takes, and frees the former databases.
 func (m *model) finishChange() {
 	_, err := m.run(api.DatabaseBackUp, api.DatabaseRequest{}, "")
-	m.require(err == nil || m.failsDumps || m.failsTrials, "back up: %v", err)
+	m.require(err == nil || m.failsDumps || m.failsProofs, "back up: %v", err)
 	for _, former := range m.readRecord().Former {
 		_, err = m.run(api.DatabaseDelete, api.DatabaseRequest{Copy: former.Name}, "")
 		m.require(err == nil, "delete %s: %v", former.Name, err)

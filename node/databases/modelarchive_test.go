@@ -40,7 +40,7 @@ func (m *model) runArchive() {
 	m.moments = slices.DeleteFunc(m.moments, func(p promisedMoment) bool { return m.now.Sub(p.time) > copies.KeptDays*day })
 	if !home.isDown && !m.isBucketDown {
 		m.moments = append(m.moments, promisedMoment{m.now, home.data[""]})
-		m.require(m.readRecord().Trial.Problem == "" || m.healAt+1 >= m.day, "the trial has failed: %v", err)
+		m.require(m.readRecord().Proof.Problem == "" || m.healAt+1 >= m.day, "the trial has failed: %v", err)
 	}
 	m.checkMoments()
 	m.checkArchiveSize()

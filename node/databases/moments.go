@@ -95,8 +95,8 @@ func (m *backups) listArchives(ctx context.Context, _ api.Request, _ api.None) (
 
 func (m *backups) describeArchive(r record, logs []archive.Log, unread error) api.Archive {
 	shown := api.Archive{Spans: []api.Span{}, Places: []string{}, Unread: summarize(unread)}
-	if r.Trial.Problem == "" {
-		shown.Proven = r.Trial.Time
+	if r.Proof.Problem == "" {
+		shown.Proven = r.Proof.Time
 	}
 	stays := archive.ListStays(logs, m.asTenant(r))
 	for _, s := range archive.ListSpans(stays) {
@@ -184,7 +184,7 @@ func (m *backups) planRecoveries(ctx context.Context, listing copies.Listing, r 
 func (m *backups) listRecoveries(ctx context.Context, j job, r record) iter.Seq[engine.Recovery] {
 	return func(yield func(engine.Recovery) bool) {
 		var servers copies.Listing
-		if j.Kind != trialOfBucket {
+		if j.Kind != proofOfBucket {
 			servers = m.places.SurveyServers(ctx, archive.Folder)
 		}
 		ways := m.planRecoveries(ctx, servers, r, j.At)
@@ -193,7 +193,7 @@ func (m *backups) listRecoveries(ctx context.Context, j job, r record) iter.Seq[
 				return
 			}
 		}
-		if j.Kind == trialOfServers {
+		if j.Kind == proofOfServers {
 			return
 		}
 		bucket := m.surveyBucket(ctx, j, r)

@@ -28,7 +28,7 @@ type record struct {
 	// Arrivals are the last seconds at which an instance has got it, in that order. Origin is the cluster from which it was restored.
 	Arrivals  []int64 `json:"arrivals,omitempty"`
 	Origin    string  `json:"origin,omitempty"`
-	Trial     trial   `json:"trial,omitzero"`
+	Proof     proof   `json:"trial,omitzero"`
 	HasReader bool    `json:"reader,omitempty"` // so each restore admits it again
 }
 

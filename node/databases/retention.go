@@ -23,7 +23,7 @@ const (
 	leastPostgresDump, leastRedisDump = 2 << 10, 1 << 20
 )
 
-const trialIsOpen = "its trial has not ended"
+const proofIsOpen = "its trial has not ended"
 
 func formatDay(t time.Time) string   { return t.UTC().Format(time.DateOnly) }
 func formatWeek(t time.Time) string  { return fmt.Sprint(t.UTC().ISOWeek()) }
@@ -113,7 +113,7 @@ func (r *record) addBackup(c api.DatabaseCopy) {
 	if r.Engine == spec.Redis {
 		least = leastRedisDump
 	}
-	c.Number, c.Reason = last.Number+1, trialIsOpen
+	c.Number, c.Reason = last.Number+1, proofIsOpen
 	hasShrunk := last.Bytes >= least && c.Bytes <= last.Bytes/2
 	if hasShrunk && c.Kind != api.BackupRepair { // after a restore, it is no finding
 		c.ShrunkFrom = last.Name
@@ -129,8 +129,8 @@ func (r *record) addBackup(c api.DatabaseCopy) {
 	r.Unproven, r.Problem = slices.Insert(r.Unproven, 0, c), ""
 }
 
-// recordTrial makes a backup a proven one, or records why it is not.
-func (r *record) recordTrial(name string, failure error) {
+// recordProof makes a backup a proven one, or records why it is not.
+func (r *record) recordProof(name string, failure error) {
 	i := slices.IndexFunc(r.Unproven, func(c api.DatabaseCopy) bool { return c.Name == name })
 	if i < 0 {
 		return

@@ -18,11 +18,11 @@ import (
 
 const usualBytes = 1 << 20
 
-// takeBackup changes the record as a backup with its trial does, and returns the backup's name.
+// takeBackup changes the record as a backup with its test restore does, and returns the backup's name.
 func (r *record) takeBackup(kind string, at time.Time, bytes uint64, failure error) string {
 	name := at.Format(nameFormat)
 	r.addBackup(api.DatabaseCopy{Name: name, Time: at, Kind: kind, Bytes: bytes})
-	r.recordTrial(name, failure)
+	r.recordProof(name, failure)
 	r.expireBackups(at)
 	return name
 }

@@ -111,9 +111,9 @@ func (m *backups) backUpProject(ctx context.Context, j job) (api.DatabaseResult,
 		return cmp.Or(j.Project, r.Project) == r.Project && cmp.Or(j.Engine, r.Engine) == r.Engine
 	}
 	err := m.backUpAll(ctx, j, matches)
-	trialErr := m.tryArchives(ctx, j.Err, func(r record) bool { return matches(r) && (r.Trial.Time.IsZero() || r.Trial.Problem != "") })
-	if trialErr != nil { // the backups that were asked for are not in doubt
-		j.report("warning: a trial could not restore a moment: %s", summarize(trialErr))
+	proofErr := m.tryArchives(ctx, j.Err, func(r record) bool { return matches(r) && (r.Proof.Time.IsZero() || r.Proof.Problem != "") })
+	if proofErr != nil { // the backups that were asked for are not in doubt
+		j.report("warning: a trial could not restore a moment: %s", summarize(proofErr))
 	}
 	return api.DatabaseResult{}, err
 }
@@ -160,7 +160,7 @@ func (r record) isOutdated(now time.Time) bool {
 
 var errUnproven = errors.New("it is kept, but unproven")
 
-// backUp leaves a dump on two servers. A trial that fails is repeated on the other servers, which may have more room or newer programs.
+// backUp leaves a dump on two servers. A test restore that fails is repeated on the other servers, which may have more room or newer programs.
 func (m *backups) backUp(ctx context.Context, j job, r record) error {
 	limited, cancel := context.WithTimeoutCause(ctx, backupTimeout, errBackupTimeout)
 	defer cancel()

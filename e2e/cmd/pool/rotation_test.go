@@ -12,8 +12,8 @@ import (
 	"meshnode/e2e/support/fixture"
 )
 
-// rotationTrial is a rotation whose tests note their names and flags when they run.
-type rotationTrial struct {
+// rotationFixture is a rotation whose tests note their names and flags when they run.
+type rotationFixture struct {
 	t        *testing.T
 	dir      string
 	tests    []test
@@ -21,17 +21,17 @@ type rotationTrial struct {
 	recorded *history
 }
 
-func newRotationTrial(t *testing.T) *rotationTrial {
+func newRotationFixture(t *testing.T) *rotationFixture {
 	t.Helper()
 	dir := t.TempDir()
 	recorded, err := readHistory(filepath.Join(dir, "passes"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &rotationTrial{t: t, dir: dir, recorded: recorded}
+	return &rotationFixture{t: t, dir: dir, recorded: recorded}
 }
 
-func (r *rotationTrial) add(name, script string, last entry) test {
+func (r *rotationFixture) add(name, script string, last entry) test {
 	r.t.Helper()
 	added := newTest(r.t, name, `case "$*" in *-long*) echo `+name+" >>"+r.dir+"/ran;; esac; "+script)
 	r.tests = append(r.tests, added)
@@ -43,7 +43,7 @@ func (r *rotationTrial) add(name, script string, last entry) test {
 }
 
 // run starts from the history's file, as a new process does, and reads that file again at the end.
-func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, failure error) {
+func (r *rotationFixture) run(limit time.Duration) (ran []string, output string, failure error) {
 	r.t.Helper()
 	r.reread()
 	var out strings.Builder
@@ -58,7 +58,7 @@ func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, f
 	return strings.Fields(string(names)), out.String(), failure
 }
 
-func (r *rotationTrial) reread() {
+func (r *rotationFixture) reread() {
 	r.t.Helper()
 	var err error
 	r.recorded, err = readHistory(r.recorded.path)
@@ -72,7 +72,7 @@ func printVerdict(verdict, name string) string {
 }
 
 func TestRotationBeginsWithTheOldestPass(t *testing.T) {
-	r := newRotationTrial(t)
+	r := newRotationFixture(t)
 	old := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	r.add("Recent", printVerdict("PASS", "Recent"), entry{passed: old.AddDate(0, 1, 0), commit: "b"})
 	failing := r.add("Failing", printVerdict("FAIL", "Failing")+"; exit 1", entry{passed: old, commit: "a"})
@@ -89,7 +89,7 @@ func TestRotationBeginsWithTheOldestPass(t *testing.T) {
 }
 
 func TestRotationBeginsWithPromisesThatHaveNeverPassed(t *testing.T) {
-	r := newRotationTrial(t)
+	r := newRotationFixture(t)
 	r.promised = promised{eachChange: []string{"Short"}, fullSize: []string{"Shown", "Unshown"}}
 	r.add("Shown", printVerdict("PASS", "Shown"), entry{passed: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), commit: "a"})
 	for _, name := range []string{"Other", "Short", "Unshown"} {
@@ -124,7 +124,7 @@ ok  	meshnode/e2e/a	2.500s
 }
 
 func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
-	r := newRotationTrial(t)
+	r := newRotationFixture(t)
 	page := fixture.WriteFile(t, r.dir+"/results", "0 lost")
 	endless := r.add("Endless", "echo failed >"+page+"; exec sleep 1000", entry{})
 	r.add("Next", printVerdict("PASS", "Next"), entry{})

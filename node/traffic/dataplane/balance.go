@@ -40,7 +40,7 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.Margin = orNothing(b.Margin, s.Margin)
 	s.ZoneMargin = orNothing(b.ZoneMargin, s.ZoneMargin)
 	if r := app.Rollout; r.HasCanary() {
-		s.Trial = balancer.Trial{Share: r.Share, Here: slices.Contains(r.Nodes, node), Nodes: " " + strings.Join(r.Nodes, " ") + " "}
+		s.Canary = balancer.Canary{Share: r.Share, Here: slices.Contains(r.Nodes, node), Nodes: " " + strings.Join(r.Nodes, " ") + " "}
 	}
 	return s
 }

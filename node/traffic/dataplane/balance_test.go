@@ -40,10 +40,10 @@ func TestBalanceOf(t *testing.T) {
 		"plain rollout":  {rolling(spec.Rollout{Stable: 1, Nodes: []string{"h1"}}), func(s *settings) { s.Rolling, s.Release = true, 1 }},
 		"canary here": {rolling(spec.Rollout{Stable: 1, Share: 10, Nodes: []string{"h1", "h2"}}),
 			func(s *settings) {
-				s.Rolling, s.Release, s.Trial = true, 1, balancer.Trial{Share: 10, Here: true, Nodes: " h1 h2 "}
+				s.Rolling, s.Release, s.Canary = true, 1, balancer.Canary{Share: 10, Here: true, Nodes: " h1 h2 "}
 			}},
 		"canary elsewhere": {rolling(spec.Rollout{Stable: 1, Hold: 1, Nodes: []string{"h2"}}),
-			func(s *settings) { s.Rolling, s.Held, s.Release, s.Trial.Nodes = true, true, 1, " h2 " }},
+			func(s *settings) { s.Rolling, s.Held, s.Release, s.Canary.Nodes = true, true, 1, " h2 " }},
 	} {
 		want := balancer.DefaultSettings()
 		tc.change(&want)

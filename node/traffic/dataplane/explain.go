@@ -78,7 +78,7 @@ func reasonOf(d balancer.Decision) string {
 		return "the client's address hashes to it"
 	case balancer.WhyCookie:
 		return "the client has a cookie or a session of a worker there"
-	case balancer.WhyTrial:
+	case balancer.WhyCanary:
 		return "connections are split between a canary and the previous release, and this one belongs to the other release"
 	case balancer.WhyFull:
 		return "every worker is busy or has max_connections; it waits here until one has room"

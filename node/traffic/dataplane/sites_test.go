@@ -97,7 +97,7 @@ func testSiteServesByItsRules(t *testing.T, p *testPlane) {
 	check(t, "access logs once it is off", len(p.requests.sites.accessLogs), 0)
 	p.apply(fsm.Command{Delete: &fsm.Delete{Name: "web", PrevModified: fsm.Any}})
 	p.requests.rebuildRoutes()
-	check(t, "files and trials left", len(p.requests.sites.files)+len(p.requests.sites.rollouts.byApp), 0)
+	check(t, "files and canaries left", len(p.requests.sites.files)+len(p.requests.sites.rollouts.byApp), 0)
 	check(t, "ports left beside the one for TLS", p.openPorts(""), 1)
 }
 
@@ -186,7 +186,7 @@ func testClosedSitePortWarns(t *testing.T, p *testPlane) {
 	check(t, "remedy names setcap", strings.Contains(newPortWarning("h1", sitePort{err: syscall.EACCES}).Remedy, "setcap"), true)
 }
 
-func TestTrialCountsAnswersByRelease(t *testing.T) {
+func TestCanaryCountsAnswersByRelease(t *testing.T) {
 	q := &httpProxy{routes: newRoutes(&Plane{}, Options{}, nil, forgetful{})}
 	p, record, c := &Plane{requests: q}, q.newResponseRecorder("web"), &spec.Cluster{}
 	q.routes.takes = map[string]supervisor.Worker{"old": {Release: 1}, "new": {Release: 2}}
@@ -206,7 +206,7 @@ func TestTrialCountsAnswersByRelease(t *testing.T) {
 		record("new", 200)
 		*counter++
 		q.sites.rollouts.updateSite(c, app, q.store)
-		check(t, "answers in the next trial", len(p.RolloutResponses()["web"]), 0)
+		check(t, "answers in the next canary", len(p.RolloutResponses()["web"]), 0)
 	}
 	app.Name = "other"
 	check(t, "another app has the same cookie", newCanary(c, app).Cookie == canary.Cookie, false)

@@ -2,8 +2,8 @@ package balancer
 
 import "strings"
 
-// Trial is a canary release: it runs on some nodes and gets a share of connections regardless of worker count. The zero value means none.
-type Trial struct {
+// Canary is a release that runs on some nodes and gets a share of connections regardless of worker count. The zero value means none.
+type Canary struct {
 	// Share is the canary's percentage of the connections arriving at this node. If 0, normal balancing decides.
 	Share int
 	// Here is set if this node runs the canary.
@@ -19,18 +19,18 @@ type Side uint8
 const (
 	AnySide Side = iota
 	StableSide
-	TrialSide
+	CanarySide
 )
 
 // chooseSide sets v.meant, the release that should serve the connection, using v.unit, a random number in (0,1). For a forwarded connection
 // (LocalOnly) the sender has already chosen.
 func (v *view) chooseSide() {
 	switch {
-	case v.set.Trial == Trial{} || v.info.LocalOnly:
-	case v.info.Side != AnySide || v.set.Trial.Share == 0:
+	case v.set.Canary == Canary{} || v.info.LocalOnly:
+	case v.info.Side != AnySide || v.set.Canary.Share == 0:
 		v.meant = v.info.Side
-	case v.unit()*100 < float64(v.set.Trial.Share):
-		v.meant = TrialSide
+	case v.unit()*100 < float64(v.set.Canary.Share):
+		v.meant = CanarySide
 	default:
 		v.meant = StableSide
 	}
@@ -41,11 +41,11 @@ func (v *view) releaseRank(p *peerApp) rank {
 	if v.meant == AnySide {
 		return 0
 	}
-	runsCanary := v.set.Trial.Here
+	runsCanary := v.set.Canary.Here
 	if p != nil {
-		runsCanary = strings.Contains(v.set.Trial.Nodes, " "+p.name+" ")
+		runsCanary = strings.Contains(v.set.Canary.Nodes, " "+p.name+" ")
 	}
-	if runsCanary != (v.meant == TrialSide) || p != nil && !p.heard {
+	if runsCanary != (v.meant == CanarySide) || p != nil && !p.heard {
 		return rankOther
 	}
 	return 0

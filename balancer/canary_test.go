@@ -7,7 +7,7 @@ import (
 
 // A canary release gets its share of the connections under every policy, wherever it runs and at any cluster size. If its node is gone, the
 // stable release gets them all.
-func TestTrial(t *testing.T) {
+func TestCanary(t *testing.T) {
 	for _, policy := range []string{PolicyLeastLoad, PolicyRoundRobin, PolicyLeastConnections, PolicyRandom, PolicyHash} {
 		for _, peers := range []int{1, 3, 12} {
 			for _, here := range []bool{false, true} {
@@ -17,9 +17,9 @@ func TestTrial(t *testing.T) {
 					r.p.SetReport(node(i), Report{Ready: 2}, r.n)
 				}
 				s := with(policy)
-				s.Trial = Trial{Share: 20, Here: here, Nodes: " " + node(0) + " "}
+				s.Canary = Canary{Share: 20, Here: here, Nodes: " " + node(0) + " "}
 				if here {
-					s.Trial.Nodes = " self "
+					s.Canary.Nodes = " self "
 				}
 				r.p.Configure(s)
 				random := rand.New(rand.NewPCG(1, 2))
