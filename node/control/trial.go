@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 	"meshnode/store/spec"
 )
 
@@ -40,7 +40,7 @@ func (c *overview) handleLocalTrial(ctx context.Context, r api.Request, request 
 	if fetch == nil {
 		return api.TrialResult{}, api.Errorf(api.CodeNotFound, "see: meshnode list", "the worker of %s has ended", r.App)
 	}
-	return sitecheck.TryServer(ctx, address, request.Mount, fetch), nil
+	return trial.TryServer(ctx, address, request.Mount, fetch), nil
 }
 
 // TryWorker asks a worker on any server for its app's front page.

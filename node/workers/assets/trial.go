@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 )
 
 func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.FilesTrial) (api.TrialResult, error) {
@@ -14,7 +14,7 @@ func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.
 	if err != nil {
 		return api.TrialResult{}, api.Errorf(api.CodeFailed, "deploy again", "the site's files cannot be read: %v", err)
 	}
-	return sitecheck.TryFiles(request, b.index.Files, b.newFileReader(ctx))
+	return trial.TryFiles(request, b.index.Files, b.newFileReader(ctx))
 }
 
 func (mgr *Manager) handleFindFiles(ctx context.Context, _ api.Request, query api.FilesQuery) ([]string, error) {

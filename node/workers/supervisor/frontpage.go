@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 )
 
 const (
@@ -124,7 +124,7 @@ func (p healthCheck) loadFrontPage(t Trial, timeout time.Duration) api.TrialFaul
 		case <-ctx.Done():
 		}
 	})
-	result := sitecheck.TryServer(ctx, address, t.Mount, func(target *url.URL) (int, string, []byte, error) {
+	result := trial.TryServer(ctx, address, t.Mount, func(target *url.URL) (int, string, []byte, error) {
 		status, location, err := p.fetchStatus(ctx, *target, t.Strip)
 		return status, location, nil, err
 	})
@@ -145,7 +145,7 @@ func (p healthCheck) fetchStatus(ctx context.Context, address url.URL, strip str
 	}
 	defer response.Body.Close()
 	defer time.AfterFunc(bodyTimeout, cancel).Stop()
-	_, err = io.CopyN(io.Discard, response.Body, sitecheck.MaxPageBytes)
+	_, err = io.CopyN(io.Discard, response.Body, trial.MaxPageBytes)
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 		return 0, "", err
 	}

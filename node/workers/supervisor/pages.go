@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 )
 
 // NewPageFetcher returns a function that requests pages from one worker, without the path prefix strip. It is nil if that has ended.
-func (s *Supervisor) NewPageFetcher(ctx context.Context, app, slot string, release uint64, strip string) sitecheck.FetchFunc {
+func (s *Supervisor) NewPageFetcher(ctx context.Context, app, slot string, release uint64, strip string) trial.FetchFunc {
 	for _, p := range s.listServingWorkers() {
 		if p.App == app && strconv.Itoa(p.Slot) == slot && p.Release == release {
 			return func(address *url.URL) (int, string, []byte, error) {
@@ -42,7 +42,7 @@ func (p healthCheck) fetchPage(ctx context.Context, address url.URL, strip strin
 	}
 	defer response.Body.Close()
 	if strings.HasPrefix(cmp.Or(response.Header.Get("Content-Type"), "text/html"), "text/html") {
-		page, _ = io.ReadAll(io.LimitReader(response.Body, sitecheck.MaxPageBytes)) // a page may stream without end
+		page, _ = io.ReadAll(io.LimitReader(response.Body, trial.MaxPageBytes)) // a page may stream without end
 	}
 	return response.StatusCode, response.Header.Get("Location"), page, nil
 }

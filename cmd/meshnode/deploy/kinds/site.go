@@ -8,7 +8,7 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 	"meshnode/store/spec"
 )
 
@@ -37,7 +37,7 @@ func DetectForAppFile(dir string) (Recipe, error) {
 	} else if r.Root == "" {
 		return r, nil
 	}
-	result, err := sitecheck.TryFolder(dir,
+	result, err := trial.TryFolder(dir,
 		api.FilesTrial{Root: r.Root, IsBuilt: project.HasBuildScript(dir), Base: r.Base, Fallback: r.Fallback})
 	if err == nil && len(result.Faults) > 0 && result.Faults[0].IsPrivateFile() {
 		err = fmt.Errorf("%s, which a static site would publish", result.Faults[0])

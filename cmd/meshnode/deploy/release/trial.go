@@ -16,7 +16,7 @@ import (
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/appfile"
 	"meshnode/node/portable/bundle"
-	"meshnode/node/portable/bundle/sitecheck"
+	"meshnode/node/portable/bundle/trial"
 	"meshnode/node/portable/text/hints"
 	"meshnode/store/spec"
 )
@@ -47,7 +47,7 @@ func (b *builder) tryStaticSite(ctx context.Context, apps []spec.App) error {
 		b.setBasePath(app, cmp.Or(findBasePath(old.Web), request.Base))
 		return nil
 	default:
-		result, err = sitecheck.TryFolder(b.folder.Root, request)
+		result, err = trial.TryFolder(b.folder.Root, request)
 	}
 	if err == nil {
 		err = b.judgeFiles(ctx, *app, result.Faults)

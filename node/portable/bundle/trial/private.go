@@ -1,4 +1,4 @@
-package sitecheck
+package trial
 
 import (
 	"path"
