@@ -103,7 +103,10 @@ func (a *Attempt) HasWaited() bool { return a.wake != nil }
 func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	now := info.Now
 	// IsWorkerComing may need p.mu, so call it before locking.
-	starting := !now.Before(a.Deadline) && !a.Forwarded && now.Sub(a.ArrivedAt) < StartupTimeout && client.IsWorkerComing()
+	starting := !now.Before(a.Deadline) &&
+		!a.Forwarded &&
+		now.Sub(a.ArrivedAt) < StartupTimeout &&
+		client.IsWorkerComing()
 	p.notePlacing(&info)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +114,10 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	p.queue.policy.extendDeadline(&p.queue.line, a, &p.set, now)
 	claim, err := p.pick(&info)
 	// A target that refused the client may have capacity again. Try it last, because it could rank best and fail every time.
-	if err != nil && len(a.Tried) > 0 && a.isInLine() && (!a.gated || now.Sub(a.queuedAt) >= retryInterval) {
+	if err != nil &&
+		len(a.Tried) > 0 &&
+		a.isInLine() &&
+		(!a.gated || now.Sub(a.queuedAt) >= retryInterval) {
 		a.Tried, info.Tried = nil, nil
 		claim, err = p.pick(&info)
 	}
@@ -191,7 +197,9 @@ func (p *Picker) waitForCapacity(a *Attempt, pick *pickSummary) Step {
 	if !a.isInLine() || a.queue.key != pick.key {
 		a.gated = pick.isGated
 		q := p.findQueue(pick.key)
-		if !q.policy.admit(&q.line, a, pick) || a.isEvicted || !a.Queued && !p.findPlace(pick) {
+		if !q.policy.admit(&q.line, a, pick) ||
+			a.isEvicted ||
+			(!a.Queued && !p.findPlace(pick)) {
 			p.countLost(&p.queue.became.Refused, &p.totals.refused, pick)
 			return Step{Err: ErrQueueFull}
 		}

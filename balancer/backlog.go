@@ -23,7 +23,7 @@ type backlog struct {
 func (b *backlog) grow(oldest *Attempt, age time.Duration, pick *pickSummary, countWorkers func() int) {
 	now := pick.now
 	b.size++
-	if b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
+	if b.size <= b.peak || (!b.newestFirst && b.size <= b.peak+b.peak/8) { // a draining burst may exceed its peak by chance
 		return
 	}
 	// A new peak after a pause starts a new burst. The pause scales with the queue's age, since growing by an eighth takes ever longer.
@@ -32,8 +32,9 @@ func (b *backlog) grow(oldest *Attempt, age time.Duration, pick *pickSummary, co
 	}
 	b.peak, b.peakAt = b.size, now
 	growth := now.Sub(b.growthStart)
-	if b.newestFirst || oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= pick.set.shedTimeout() &&
-		b.size > burstPerWorker*countWorkers()*pick.set.concurrency() {
+	if b.newestFirst ||
+		(oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= pick.set.shedTimeout() &&
+			b.size > burstPerWorker*countWorkers()*pick.set.concurrency()) {
 		b.newestFirst, b.shedding = true, growth >= pick.set.QueueTimeout
 	}
 }

@@ -48,7 +48,11 @@ func TestAppIdleFollowsItsOwnConnections(t *testing.T) {
 		func() { r.p.SetDirect("w", Direct{Taken: 1}, r.n) },
 	} {
 		r.n = r.n.Add(time.Hour)
-		if use(); calls != i || idle("app", time.Minute-1) || !idle("app", time.Minute) || !idle("other", 0) || idle("unknown", 0) {
+		if use(); calls != i ||
+			idle("app", time.Minute-1) ||
+			!idle("app", time.Minute) ||
+			!idle("other", 0) ||
+			idle("unknown", 0) {
 			t.Errorf("use %d: got %d calls, want %d, and the app busy for exactly a minute", i, calls, i)
 		}
 	}

@@ -45,7 +45,7 @@ func (v *view) releaseRank(p *peerApp) rank {
 	if p != nil {
 		runsCanary = strings.Contains(v.set.Canary.Nodes, " "+p.name+" ")
 	}
-	if runsCanary != (v.meant == CanarySide) || p != nil && !p.heard {
+	if runsCanary != (v.meant == CanarySide) || (p != nil && !p.heard) {
 		return rankOther
 	}
 	return 0

@@ -26,7 +26,8 @@ func (c *confiner) classify(info *PickInfo) {
 	if c.tracker.Check(info.Now) {
 		c.updateReserved()
 	}
-	info.Subject.IsStable = c.set.Canary.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !c.set.Canary.Here)
+	info.Subject.IsStable = c.set.Canary.Nodes != "" &&
+		(info.Side == StableSide || (info.LocalOnly && !c.set.Canary.Here))
 	info.class = c.tracker.Classify(info.Subject)
 	a := info.attempt
 	if a != nil && !a.isCounted && !a.Forwarded {
@@ -110,7 +111,10 @@ func (c *confiner) chooseServer(v *view) (int, *peerApp, error) {
 			chosen = s.Name
 		}
 	}
-	waitsHere := share > 0 && a != nil && a.isInLine() && a.queue.key.targets == v.key.targets
+	waitsHere := share > 0 &&
+		a != nil &&
+		a.isInLine() &&
+		a.queue.key.targets == v.key.targets
 	switch {
 	case info.LocalOnly && len(c.tracker.ListSlots(1)) == 0, !info.LocalOnly && chosen == "":
 		v.key = queueKey{}
@@ -149,7 +153,8 @@ func (c *confiner) findWorker(v *view, share int) (*workerState, error) {
 
 // isFull reports whether a worker has all the work that it may have.
 func (v *view) isFull(w *workerState) bool {
-	return v.set.MaxConnections > 0 && w.load() >= v.set.MaxConnections || v.gated && w.isGateClosed(v.set, v.info.Now)
+	return (v.set.MaxConnections > 0 && w.load() >= v.set.MaxConnections) ||
+		(v.gated && w.isGateClosed(v.set, v.info.Now))
 }
 
 // isKeptForLight reports whether a heavy request leaves a worker to light ones. It leaves the last worker here that has no heavy request,

@@ -67,7 +67,8 @@ func (l *links) findTravelTime(peer string) time.Duration {
 	switch {
 	case k == nil:
 		return 0
-	case !k.wasUp, k.up && (k.failures > 0 || k.hasMissed && k.distance == 0): // it has not been measured
+	case !k.wasUp, k.up &&
+		(k.failures > 0 || (k.hasMissed && k.distance == 0)): // it has not been measured
 		return dialRoundTrips * max(k.distance, MaxDistance)
 	}
 	return dialRoundTrips * k.distance
@@ -143,7 +144,9 @@ func (l *ledger) noteDelay(c *claim, now time.Time) {
 		took, service = took-c.peer.distance, c.peer.report.Service
 	}
 	service = max(service, l.usual) // a worker that is rarely idle may know only its quickest route, which a peer then corrects
-	if service == 0 || took > max(serviceMax, longFactor*service) || c.peer != nil && c.peer.isDistant() {
+	if service == 0 ||
+		took > max(serviceMax, longFactor*service) ||
+		(c.peer != nil && c.peer.isDistant()) {
 		return
 	}
 	isDelayed := 0.0
@@ -157,7 +160,8 @@ func (l *ledger) noteDelay(c *claim, now time.Time) {
 func (v *view) hasTimeNear(best *peerApp) bool {
 	isHereFit := v.here != nil && v.rank == 0
 	switch {
-	case !isHereFit && (best == nil || best.isDistant() || v.rankOf(best) > 0), v.ledger.delays.showsDelays(v.info.Now):
+	case !isHereFit &&
+		(best == nil || best.isDistant() || v.rankOf(best) > 0), v.ledger.delays.showsDelays(v.info.Now):
 		return false
 	case isHereFit && v.here.gate.loop.cost > 0: // an open gate shows that the loop has time; connections have no gate
 		return v.gated || !v.here.gate.loop.isSaturated()
@@ -216,7 +220,7 @@ func (v *view) countNearRate(distant *peerApp) (rate float64) {
 		add(v.self.Workers, v.self.Service)
 	}
 	for peer := range v.peers.serving {
-		if peer.distance+distantHop > distant.distance && peer.isDistant() || v.rankOf(peer) >= rankSuspect {
+		if (peer.distance+distantHop > distant.distance && peer.isDistant()) || v.rankOf(peer) >= rankSuspect {
 			continue
 		}
 		state := v.state(peer, false)

@@ -70,12 +70,14 @@ func (f *failureStats) addSample(failed float64, now time.Time) {
 // failsEverything tells a broken worker from one whose client repeats a broken request.
 func (f *failureStats) failsEverything() bool {
 	const ofManyClients, ofOneClient = 6, 30
-	return f.hasManyClients && f.streak >= ofManyClients || f.streak >= ofOneClient
+	return (f.hasManyClients && f.streak >= ofManyClients) || f.streak >= ofOneClient
 }
 
 // isSuspect asks for more if leaving the target costs the client its session.
 func (v *view) isSuspect(f *failureStats) bool {
-	return v.suspects && f.suspect && (!v.isSticky || f.failsEverything())
+	return v.suspects &&
+		f.suspect &&
+		(!v.isSticky || f.failsEverything())
 }
 
 // shouldAvoid reports whether a target is a suspect that is not due for a probe. A Repeatable request can be retried elsewhere, so it may
@@ -85,8 +87,11 @@ func (v *view) shouldAvoid(f *failureStats) bool {
 		return false
 	}
 	now := v.info.Now
-	due := f.recovering || v.set.Rolling && v.info.Repeatable || now.Sub(later(f.failedAt, f.probedAt)) >= f.cooldown/2
-	return !due || !v.info.Repeatable && (now.Sub(f.failedAt) < f.cooldown || v.picks-f.failedPick < riskyProbeGap)
+	due := f.recovering ||
+		(v.set.Rolling && v.info.Repeatable) ||
+		now.Sub(later(f.failedAt, f.probedAt)) >= f.cooldown/2
+	return !due ||
+		(!v.info.Repeatable && (now.Sub(f.failedAt) < f.cooldown || v.picks-f.failedPick < riskyProbeGap))
 }
 
 // forEachTarget yields the stats and worker count of each ready local worker (ledger.order) and, if withPeers is set, of each peer.

@@ -40,7 +40,10 @@ func TestQuietSiteAvoidsAFailingWorker(t *testing.T) {
 		if _, seen := r.serve(200, 2*time.Second, PickInfo{Repeatable: c.repeatable}, only("a")); seen < 4 || seen > c.seen {
 			t.Errorf("%+v: clients saw %d failures", c, seen)
 		}
-		if got := r.p.Suspects(r.n); len(got) != 1 || got[0].Target.ID != "a" || got[0].FailureRate != 1 || got[0].BaselineRate > 0 {
+		if got := r.p.Suspects(r.n); len(got) != 1 ||
+			got[0].Target.ID != "a" ||
+			got[0].FailureRate != 1 ||
+			got[0].BaselineRate > 0 {
 			t.Errorf("%+v: suspects %+v", c, got)
 		}
 	}

@@ -169,7 +169,7 @@ func (p *Picker) claimRequest(c *claim) PickResult {
 func (v *view) passWorkerGate(c *claim) {
 	g, m, now := &c.worker.gate, &c.worker.gate.loop, v.info.Now
 	m.requests, m.hadWork = m.requests+1, true
-	if !v.gated || m.cost == 0 && v.set.Concurrency == 0 {
+	if !v.gated || (m.cost == 0 && v.set.Concurrency == 0) {
 		return
 	}
 	if m.cost > 0 {

@@ -126,7 +126,10 @@ func (s *peerSet) findPeer(name string) *peerApp {
 
 // noteMiss asks for a search if no followed server has a worker, while others might.
 func (p *Picker) noteMiss(info *PickInfo) {
-	if p.peers.hosts == nil || !p.peers.hosts.isSampled || info.LocalOnly || p.hasTarget() {
+	if p.peers.hosts == nil ||
+		!p.peers.hosts.isSampled ||
+		info.LocalOnly ||
+		p.hasTarget() {
 		return
 	}
 	p.missedAt = info.Now

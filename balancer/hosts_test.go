@@ -77,7 +77,7 @@ func TestHashFindsAWorkerWhileMostHostsHaveNone(t *testing.T) {
 			info.Tried = append(info.Tried, claim.Target.ID)
 			claim, _ = r.pick(info)
 		}
-		if claim.Target.ID != node(0) || i > 100 && len(info.Tried) > 0 {
+		if claim.Target.ID != node(0) || (i > 100 && len(info.Tried) > 0) {
 			t.Fatalf("client %d has tried %v, and gets %q", i, info.Tried, claim.Target.ID)
 		}
 	}
@@ -110,7 +110,10 @@ func TestSearchIsWantedWhileClientsFindNoWorker(t *testing.T) {
 		t.Error("without a client there is nothing to search or report")
 	}
 	r.refused(PickInfo{}, ErrNoTarget)
-	if len(r.b.TargetMissed()) != 1 || !r.p.NeedsSearch(r.n) || !r.p.IsUnreachable(r.n) || r.p.NeedsSearch(r.n.Add(time.Minute)) {
+	if len(r.b.TargetMissed()) != 1 ||
+		!r.p.NeedsSearch(r.n) ||
+		!r.p.IsUnreachable(r.n) ||
+		r.p.NeedsSearch(r.n.Add(time.Minute)) {
 		t.Error("want a search for as long as the client may wait")
 	}
 	r.peer(node(7))

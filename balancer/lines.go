@@ -131,7 +131,11 @@ func (p *Picker) wakeQueues() {
 	heads := p.queues.heads[:0]
 	for q := range p.listQueues {
 		home, head := q.key.targets.home, cmp.Or(q.nextInLine(), q.forwarded.first)
-		if head != nil && (home == nil || !home.ready || home.gate.marks == 0 || !home.isGateClosed(&p.set, p.view.info.Now)) {
+		if head != nil &&
+			(home == nil ||
+				!home.ready ||
+				home.gate.marks == 0 ||
+				!home.isGateClosed(&p.set, p.view.info.Now)) {
 			heads = append(heads, head)
 		}
 	}
@@ -149,8 +153,11 @@ func (p *Picker) wakeQueues() {
 func (p *Picker) isOutranked(key queueKey, w *workerState) bool {
 	for _, q := range p.queues.all {
 		theirs := q.key.targets
-		wantsIt := theirs == key.targets || key.targets.confined == "" && (theirs == targetSet{} || theirs == targetSet{home: w})
-		if wantsIt && q.key.priority > key.priority && (q.line.n > 0 || w != nil) {
+		wantsIt := theirs == key.targets ||
+			(key.targets.confined == "" && (theirs == targetSet{} || theirs == targetSet{home: w}))
+		if wantsIt &&
+			q.key.priority > key.priority &&
+			(q.line.n > 0 || w != nil) {
 			return true
 		}
 	}

@@ -277,12 +277,15 @@ func (l *ledger) countIdleStreams() int {
 
 // shouldSpare reports whether the present client is better off with another worker.
 func (v *view) shouldSpare(w *workerState) bool {
-	return (w.streams.share >= busyShare || v.info.IsStream && w.isOutdated(v.set)) && v.set.leastLoad()
+	return (w.streams.share >= busyShare || (v.info.IsStream && w.isOutdated(v.set))) &&
+		v.set.leastLoad()
 }
 
 func (v *view) shouldSparePeer(p *peerApp) bool {
 	s := &p.report.Streams
-	return s.IsKnown && (s.IsBusy || v.info.IsStream && s.Workers == 0) && v.set.leastLoad()
+	return s.IsKnown &&
+		(s.IsBusy || (v.info.IsStream && s.Workers == 0)) &&
+		v.set.leastLoad()
 }
 
 // StreamReport is what a peer says about the streams of one app. The zero value means that it has none, or does not tell them apart.

@@ -153,7 +153,11 @@ func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
 	hasTurn, _ := r.streams[20].TakeTurn(r.n, nil)
 	isLastEarly, wait := r.streams[99].TakeTurn(r.n, nil)
 	isLastFree, _ := r.streams[99].TakeTurn(r.n.Add(wait), nil)
-	if passed != 20 || woken != 20 || !hasTurn || isLastEarly || !isLastFree {
+	if passed != 20 ||
+		woken != 20 ||
+		!hasTurn ||
+		isLastEarly ||
+		!isLastFree {
 		t.Errorf("%d pass at once, %d next; the first has its turn: %v; the last: %v, and after %v: %v",
 			passed, woken, hasTurn, isLastEarly, wait, isLastFree)
 	}
@@ -217,7 +221,10 @@ func TestReplacedProcessMovesNoStream(t *testing.T) {
 	r.b.TendStreams(r.n.Add(time.Second), 0)
 	first := r.ended
 	r.b.TendStreams(r.n.Add(27*time.Second), 0)
-	if moved != 0 || first == 0 || first > 20 || r.ended != 100 {
+	if moved != 0 ||
+		first == 0 ||
+		first > 20 ||
+		r.ended != 100 {
 		t.Errorf("%d have moved, %d have ended in the first second, and %d in all", moved, first, r.ended)
 	}
 }

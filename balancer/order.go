@@ -17,7 +17,8 @@ func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 		v.look.Why = WhyLine
 		return nil, ErrFull
 	case a != nil && a.Forwarded:
-		if v.gated && !q.isBeforeLine(a) || q.forwarded.n > 0 && q.forwarded.first != a && q.forwarded.first.gated == v.gated {
+		if (v.gated && !q.isBeforeLine(a)) ||
+			(q.forwarded.n > 0 && q.forwarded.first != a && q.forwarded.first.gated == v.gated) {
 			v.look.Why = WhyLine
 			return nil, v.waitError()
 		}
@@ -25,7 +26,10 @@ func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 	case v.info.LocalOnly, p.set.MaxConnections == 0 && !v.over && !v.gated:
 		return peer, nil
 	}
-	if peer != nil && peer.isDistant() && v.full && v.set.leastLoad() {
+	if peer != nil &&
+		peer.isDistant() &&
+		v.full &&
+		v.set.leastLoad() {
 		return v.weighDistance(q, peer)
 	}
 	ahead, serviceTime := q.countAhead(a), v.self.Service

@@ -27,7 +27,11 @@ func (p *Picker) chooseTarget(info *PickInfo, look *Decision) (w *workerState, p
 		w, peer, err = p.decide(info, look)
 	}
 	// A confined request that cannot wait for any worker, as under another policy, waits for the chosen one.
-	if (v.isSticky || harm != "" && !v.gated) && err == nil && peer == nil && info.Request && info.attempt != nil &&
+	if (v.isSticky || (harm != "" && !v.gated)) &&
+		err == nil &&
+		peer == nil &&
+		info.Request &&
+		info.attempt != nil &&
 		p.set.hasWorkerGates() {
 		err = p.checkHome(v, w)
 	}
@@ -40,7 +44,10 @@ func (a *Attempt) findHome() *workerState {
 		return nil
 	}
 	w := a.queue.key.targets.home
-	if w == nil || !w.ready || w.avoided() || w.failures.suspect {
+	if w == nil ||
+		!w.ready ||
+		w.avoided() ||
+		w.failures.suspect {
 		return nil
 	}
 	return w
@@ -68,7 +75,10 @@ func (p *Picker) mustQueue(v *view, w *workerState) bool {
 func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	info, decision := v.info, v.look
 	for _, w := range l.order {
-		avoided := w.hung || w.LastResort && v.peers.accepts() || v.shouldAvoid(&w.failures) || w.reserved
+		avoided := w.hung ||
+			(w.LastResort && v.peers.accepts()) ||
+			v.shouldAvoid(&w.failures) ||
+			w.reserved
 		if !avoided && !slices.Contains(info.Tried, w.ID) && info.Belongs(Target{KindWorker, w.Name}) {
 			decision.Why = WhyCookie
 			return w, nil, nil
@@ -84,7 +94,8 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	case !peer.heard, peer.report.IsUpgrading:
 		mayReturn = true
 	case slices.Contains(info.Tried, peer.name), v.shouldAvoid(&peer.failures):
-	case peer.report.Hung && (len(l.order) > 0 && !l.hung() || v.peers.accepts()):
+	case peer.report.Hung &&
+		((len(l.order) > 0 && !l.hung()) || v.peers.accepts()):
 	case v.links.usable(peer.name, info.Now, peer.isStandIn): // no link tells when a stand-in is back
 		decision.Why = WhyCookie
 		return nil, peer, nil

@@ -184,7 +184,10 @@ func (s *Stream) IsAnswer(now time.Time) bool {
 func (s *Stream) IsYoungAndSpeaking(now time.Time) bool {
 	const longestPause = 2 * time.Second
 	age, sentAt := now.Sub(s.info.Now), time.Duration(s.sentAt.Load())
-	return s.info.IsEvents && age < FinishTime && sentAt > 0 && age-sentAt < longestPause
+	return s.info.IsEvents &&
+		age < FinishTime &&
+		sentAt > 0 &&
+		age-sentAt < longestPause
 }
 
 // mayFinish reports whether a subscription may yet be carrying an answer, because it is young or belongs to a session of MCP.
@@ -209,7 +212,7 @@ func (m *streamManager) drainSet(set *streamSet, utilization float64, now time.T
 		if m.set.IsAlone { // the news is in the successor's memory by now
 			mayFinish = s.IsYoungAndSpeaking(now)
 		}
-		if s.IsAnswer(now) || mayFinish && !isEnding {
+		if s.IsAnswer(now) || (mayFinish && !isEnding) {
 			continue
 		}
 		s.end(set.drain.TimeLeft(now), now)

@@ -43,7 +43,9 @@ func (s *Stream) TakeTurn(now time.Time, wake func()) (mayRead bool, retryAfter 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case t.hasTurn || now.After(g.until) || t.wake != nil && now.Sub(t.heldAt) >= MaxStreamHold:
+	case t.hasTurn ||
+		now.After(g.until) ||
+		(t.wake != nil && now.Sub(t.heldAt) >= MaxStreamHold):
 		t.hasTurn, t.heldAt = false, now
 		return true, 0
 	case t.wake != nil:

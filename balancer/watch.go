@@ -35,7 +35,10 @@ func (p *Picker) HasQueuedBefore(t time.Time) bool {
 	defer p.mu.Unlock()
 	for q := range p.listQueues {
 		oldest := q.line.first
-		if oldest != nil && oldest.gated && oldest.ArrivedAt.Before(t) && q.key.targets.confined == "" {
+		if oldest != nil &&
+			oldest.gated &&
+			oldest.ArrivedAt.Before(t) &&
+			q.key.targets.confined == "" {
 			return true
 		}
 	}

@@ -43,7 +43,7 @@ func appendDelta(b []byte, prev []AppLoad, l Load) []byte {
 				edits = next[0].appendFigures(edits)
 			}
 			i, next = i+1, next[1:]
-		case len(next) == 0 || i < len(prev) && prev[i].App < next[0].App:
+		case len(next) == 0 || (i < len(prev) && prev[i].App < next[0].App):
 			beginEdit(editRemove, i)
 			i++
 		default:
@@ -95,7 +95,10 @@ func (r *recordReader) applyEdit(b []byte) ([]byte, error) {
 	}
 	kind, n, b := b[0], int(binary.LittleEndian.Uint16(b[1:])), b[editHeaderLen:]
 	switch {
-	case kind == editAdd && n <= MaxAppName && len(b) >= n+figureBytes && len(r.edited) < len(r.apps)+MaxApps:
+	case kind == editAdd &&
+		n <= MaxAppName &&
+		len(b) >= n+figureBytes &&
+		len(r.edited) < len(r.apps)+MaxApps:
 		r.edited, r.unsorted = append(r.edited, decodeFigures(string(b[:n]), b[n:])), true
 		return b[n+figureBytes:], nil
 	case kind == editUpdate && n < len(r.apps) && len(b) >= figureBytes:

@@ -20,7 +20,7 @@ func IsTemporary(id string) bool {
 func (m Member) IsTemporary() bool { return IsTemporary(m.ID) }
 
 // IsGone reports whether the member is not expected back.
-func (m Member) IsGone() bool { return m.Status == Left || m.Status == Failed && m.IsTemporary() }
+func (m Member) IsGone() bool { return m.Status == Left || (m.Status == Failed && m.IsTemporary()) }
 
 // memberRetention returns how long a member stays listed after it has failed or left: a day (keepGone), unless it is temporary.
 func memberRetention(m Member) time.Duration {

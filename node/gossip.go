@@ -110,7 +110,8 @@ func hasNewPermanentFailure(before, current map[string]mesh.Member) bool {
 func (n *Node) handleMemberChange(m mesh.Member) {
 	old, known := n.cluster.Members()[m.Name]
 	switch {
-	case m.Name == n.s.Node || known && old.Status == m.Status && old.ID == m.ID:
+	case m.Name == n.s.Node ||
+		(known && old.Status == m.Status && old.ID == m.ID):
 	case m.Status == mesh.Failed:
 		n.log.Warn("member failed", "peer", m.Name, "addr", m.Addr)
 		n.plane.Pauses.PeerLost(m.Name, false)
@@ -127,7 +128,8 @@ func (n *Node) handleMemberChange(m mesh.Member) {
 
 // hasJoined reports whether m is newly up. On a busy server a member may already be suspect when first seen.
 func hasJoined(m, old mesh.Member, known bool) bool {
-	return m.Status.Up() && !(known && old.Status.Up() && old.ID == m.ID)
+	return m.Status.Up() &&
+		!(known && old.Status.Up() && old.ID == m.ID)
 }
 
 // onLink is called when the stream of load reports from a peer goes up or down.

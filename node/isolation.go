@@ -37,6 +37,6 @@ func takeDataFolder(s config.Settings) error {
 func (n *Node) newIsolationManager() *isolation.Manager {
 	return isolation.New(isolation.Options{Folder: n.dir.Dir, Logger: n.log, IsWanted: func() bool {
 		setting := n.cluster.State().Setting(spec.SettingIsolation)
-		return setting == spec.IsolationOn || setting == "" && n.s.Isolate
+		return setting == spec.IsolationOn || (setting == "" && n.s.Isolate)
 	}, IsForbidden: func() bool { return n.cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOff }})
 }

@@ -24,7 +24,9 @@ type sight struct {
 // look, unless the server is cut off from those too.
 func (s sight) canJudge(app *spec.App) bool {
 	hosts := cmp.Or(len(app.Placed), len(app.Placement.Nodes))
-	return s.sampleSize == 0 || s.isMinority || hosts > 0 && hosts <= s.sampleSize
+	return s.sampleSize == 0 ||
+		s.isMinority ||
+		(hosts > 0 && hosts <= s.sampleSize)
 }
 
 // measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where visitors go.
@@ -78,7 +80,7 @@ func computeReach(apps spec.Apps, seen sight) address.Reach {
 			continue
 		}
 		replicated := app.Service.Serves != "" && !app.Placement.IsSingle() && len(app.Placement.Nodes) != 1
-		r.MayHaveOldPrimary = r.MayHaveOldPrimary || replicated && seen.isMinority
+		r.MayHaveOldPrimary = r.MayHaveOldPrimary || (replicated && seen.isMinority)
 		healthy, ready, exists := summarizeWorkers(app.Name, seen.records)
 		if !seen.canJudge(app) {
 			healthy, ready = true, true
@@ -142,7 +144,7 @@ func judgeSites(r address.Reach, sites []publicApp, lostDatabases map[string]boo
 		}
 	}
 	r.IsUseless = served == 0
-	r.ServesNone = r.IsUseless || lostDatabases[""] && selfSufficient == 0
+	r.ServesNone = r.IsUseless || (lostDatabases[""] && selfSufficient == 0)
 	return r
 }
 
@@ -151,7 +153,7 @@ func summarizeWorkers(app string, records [][]mesh.AppLoad) (healthy, ready, exi
 		i, found := slices.BinarySearchFunc(loads, app, func(l mesh.AppLoad, name string) int { return strings.Compare(l.App, name) })
 		if found {
 			exists, ready = true, ready || loads[i].Ready > 0
-			healthy = healthy || loads[i].Ready > 0 && !loads[i].Hung
+			healthy = healthy || (loads[i].Ready > 0 && !loads[i].Hung)
 		}
 	}
 	return healthy, ready, exists

@@ -94,7 +94,10 @@ func (c *catchUp) pollProgress() {
 	switch {
 	case c.target == 0:
 		return
-	case c.target == unknownIndex || server == nil || server.CommitIndex() < c.target || c.store.hasUnappliedCommands(c.target):
+	case c.target == unknownIndex ||
+		server == nil ||
+		server.CommitIndex() < c.target ||
+		c.store.hasUnappliedCommands(c.target):
 		c.schedulePollLocked()
 		return
 	}

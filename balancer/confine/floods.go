@@ -28,7 +28,11 @@ func (t *Tracker) NoteArrival(r *Request, now time.Time) {
 }
 
 func (t *Tracker) isCostly(r *Request) bool {
-	return r.isHeavy || t.settings.Concurrency > 0 && r.route.usual >= slowTime && t.routes.hasQuickTraffic() && !t.routes.isMain(r.route)
+	return r.isHeavy ||
+		(t.settings.Concurrency > 0 &&
+			r.route.usual >= slowTime &&
+			t.routes.hasQuickTraffic() &&
+			!t.routes.isMain(r.route))
 }
 
 // majority finds the key of more than two thirds of the recent requests.
@@ -83,7 +87,9 @@ func (t *Tracker) NoteWait(r *Request, waited time.Duration, isRefused bool, wor
 	}
 	switch {
 	case waited < slowTime || t.settings.Off:
-	case r.verdict != nil && !r.verdict.load.fits && (isRefused || waited >= longWait):
+	case r.verdict != nil &&
+		!r.verdict.load.fits &&
+		(isRefused || waited >= longWait):
 		t.renewVerdict(r, workers, now)
 	case r.verdict != nil:
 	case t.isCostly(r) && r.findFloodKey() != "":

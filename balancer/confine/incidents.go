@@ -25,7 +25,9 @@ type incident struct {
 
 // listOpen leaves out the requests whose bodies are still coming.
 func (w *worker) listOpen(yield func(*Request) bool) {
-	for r, n := w.newest, 0; r != nil && n < maxInspected && (r.IsUploading || yield(r)); r = r.prev {
+	for r, n := w.newest, 0; r != nil &&
+		n < maxInspected &&
+		(r.IsUploading || yield(r)); r = r.prev {
 		n++
 	}
 }
@@ -87,7 +89,9 @@ func (t *Tracker) blameRequests(present []*Request, in incident, now time.Time) 
 		guilty = cmp.Or(guilty, t.strikeKeys(r, in, now))
 	}
 	for _, rec := range t.records { // a key that works is cleared by an incident without it, which confining would not have prevented
-		if rec.Strikes > 0 && rec.answers > 0 && (!rec.Confined || rec.worksMostly()) &&
+		if rec.Strikes > 0 &&
+			rec.answers > 0 &&
+			(!rec.Confined || rec.worksMostly()) &&
 			!slices.ContainsFunc(present, func(r *Request) bool { return r.isNamedBy(rec.Key) }) {
 			t.clearRecord(rec, now)
 		}
@@ -112,13 +116,16 @@ func (t *Tracker) strikeKeys(r *Request, in incident, now time.Time) (guilty *re
 		needed = [scopes]int{2, 2, 2, 3, 4, 4, 5}
 	}
 	for s, key := range r.listKeys() {
-		if key == "" || scope(s) >= scopeRoute && t.routes.isMain(r.route) || r.isExempt(s) {
+		if key == "" ||
+			(scope(s) >= scopeRoute && t.routes.isMain(r.route)) ||
+			r.isExempt(s) {
 			continue
 		}
 		rec, sender := t.findOrAddRecord(key), r.findSender(scope(s))
 		// Workers that crash at the same moment have a common cause, and count once. So do the incidents of one client.
-		if rec == nil || rec.Strikes > 0 && (in.harm == Crashes && !r.startedAt.After(rec.changedAt) ||
-			sender != 0 && sender == rec.Sender) {
+		if rec == nil ||
+			(rec.Strikes > 0 && ((in.harm == Crashes && !r.startedAt.After(rec.changedAt)) ||
+				(sender != 0 && sender == rec.Sender))) {
 			continue
 		}
 		if rec.Strikes > 0 && in.harm == Crashes {
@@ -133,7 +140,10 @@ func (t *Tracker) strikeKeys(r *Request, in incident, now time.Time) (guilty *re
 		if in.harm == Blocks { // the loop may yet run again, which is likely if the route has ever responded
 			isSure = rec.HasLasted || r.route.samples == 0
 		}
-		if guilty == nil && rec.Strikes >= needed[s] && !isPopular && isSure {
+		if guilty == nil &&
+			rec.Strikes >= needed[s] &&
+			!isPopular &&
+			isSure {
 			guilty = rec
 		}
 	}
@@ -149,7 +159,11 @@ func (t *Tracker) measureChance(r *Request, rec *record, in incident, now time.T
 	if exposure >= slowTime { // slow requests that are still open are tries too
 		others = r.route.open
 	}
-	if rec.allAnswers == 0 && !r.route.works() && r.route.usual < slowTime && r.route.open <= 1 && exposure < 2*slowTime {
+	if rec.allAnswers == 0 &&
+		!r.route.works() &&
+		r.route.usual < slowTime &&
+		r.route.open <= 1 &&
+		exposure < 2*slowTime {
 		return 1e-4 // each of its few short requests was lost
 	}
 	if rec.allAnswers == 0 && exposure < slowTime { // it may be what ends all workers early
@@ -164,14 +178,15 @@ func (t *Tracker) measureChance(r *Request, rec *record, in incident, now time.T
 
 // measureShare says how often a wide key that works is at a crash in any case, because its route is slow or popular.
 func (t *Tracker) measureShare(r *Request, rec *record, s scope) float64 {
-	if s < scopeClient || rec.allAnswers == 0 && r.route.usual < slowTime {
+	if s < scopeClient || (rec.allAnswers == 0 && r.route.usual < slowTime) {
 		return 0
 	}
 	return 2 * max(r.route.measurePresence()/float64(max(len(t.slots), 1)), r.route.quick/max(t.routes.quick, 1))
 }
 
 func (t *Tracker) addStrike(rec *record, in incident, now time.Time) {
-	rec.IsOnlyCanary = t.runsCanary(t.self) && (rec.IsOnlyCanary || rec.Strikes == 0 && !rec.Confined)
+	rec.IsOnlyCanary = t.runsCanary(t.self) &&
+		(rec.IsOnlyCanary || (rec.Strikes == 0 && !rec.Confined))
 	rec.Node, rec.Worker, rec.Detail = t.self, in.worker.id, in.detail
 	rec.Strikes, rec.IsFormer = rec.Strikes+1, false
 	rec.struckAt = cmp.Or(rec.struckAt, now)
@@ -193,7 +208,10 @@ func (t *Tracker) countAnswer(r *Request, now time.Time) {
 	const few, enough, plenty = 3, 16, 200
 	for s, key := range r.listKeys() {
 		rec := t.records[key]
-		if rec == nil || rec.Strikes == 0 || !rec.Harm.IsFatal() || t.runsCanary(rec.Node) != t.runsCanary(t.self) ||
+		if rec == nil ||
+			rec.Strikes == 0 ||
+			!rec.Harm.IsFatal() ||
+			t.runsCanary(rec.Node) != t.runsCanary(t.self) ||
 			r.isExempt(s) {
 			continue
 		}

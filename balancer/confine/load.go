@@ -45,5 +45,5 @@ func (t *Tracker) wouldFit(rec *record, workers func() int, now time.Time) bool 
 	if requests*rec.load.took.Seconds() < clearExcess*float64((rec.Experiment.SafeLimit+1)*max(slots, workers())) {
 		rec.load.fittedAt = now
 	}
-	return now.Sub(rec.load.fittedAt) < longestPeak || rec.Experiment.HasFitted && now.Sub(rec.load.since) < longestPeak
+	return now.Sub(rec.load.fittedAt) < longestPeak || (rec.Experiment.HasFitted && now.Sub(rec.load.since) < longestPeak)
 }

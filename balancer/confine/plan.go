@@ -87,7 +87,7 @@ func (t *Tracker) Reserve(slot string, now time.Time) { t.keptFor[slot] = now.Ad
 func (t *Tracker) IsReserved(slot, workerID string) bool {
 	_, isKept := t.keptFor[slot]
 	w := t.workers[workerID]
-	return isKept || w != nil && slices.ContainsFunc(w.confined, func(r *Request) bool { return r.verdict.Harm.IsFatal() })
+	return isKept || (w != nil && slices.ContainsFunc(w.confined, func(r *Request) bool { return r.verdict.Harm.IsFatal() }))
 }
 
 // IsPaused reports whether a fatal request must be refused. It would cost the app its only worker again, or have a release refused for
@@ -104,7 +104,10 @@ func (t *Tracker) IsPaused(r *Request, workers int, now time.Time) bool {
 	if rec.Harm == Blocks {
 		pause = blockPause
 	}
-	return !rec.IsFormer && now.Sub(rec.changedAt) < pause && t.routes.quick >= minSamples && !rec.worksMostly()
+	return !rec.IsFormer &&
+		now.Sub(rec.changedAt) < pause &&
+		t.routes.quick >= minSamples &&
+		!rec.worksMostly()
 }
 
 // HasRoom reports whether a worker may take another confined request.
@@ -114,11 +117,14 @@ func (t *Tracker) HasRoom(r *Request, workerID string, now time.Time) bool {
 		return !now.Before(rec.resumesAt)
 	}
 	taken := w.countConfined(now)
-	if taken < rec.Limit || rec.load.fits && taken <= rec.Experiment.SafeLimit {
+	if taken < rec.Limit || (rec.load.fits && taken <= rec.Experiment.SafeLimit) {
 		return true
 	}
 	// Requests that have had twice their time to compute are waiting for something else, and the event loop would idle.
-	return rec.Harm == Occupies && w.hasPulse && len(w.confined) > 0 && now.Sub(w.confined[len(w.confined)-1].startedAt) > 2*r.route.cost
+	return rec.Harm == Occupies &&
+		w.hasPulse &&
+		len(w.confined) > 0 &&
+		now.Sub(w.confined[len(w.confined)-1].startedAt) > 2*r.route.cost
 }
 
 func (w *worker) countConfined(now time.Time) int {

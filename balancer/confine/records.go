@@ -100,8 +100,11 @@ type serverReport struct {
 func (t *Tracker) findVerdict(r *Request) (found *record) {
 	for s, key := range r.listKeys() {
 		rec := t.records[key]
-		if rec == nil || !rec.Confined || r.isExempt(s) || rec.IsOnlyCanary && r.IsStable ||
-			rec.Harm == Occupies && r.route.works() && !t.isCostly(r) {
+		if rec == nil ||
+			!rec.Confined ||
+			r.isExempt(s) ||
+			(rec.IsOnlyCanary && r.IsStable) ||
+			(rec.Harm == Occupies && r.route.works() && !t.isCostly(r)) {
 			continue
 		}
 		if found == nil || rec.Harm.IsFatal() { // the widest, so that the narrower ones expire

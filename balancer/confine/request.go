@@ -149,7 +149,10 @@ func (r *Request) isNamedBy(key string) bool {
 
 // replaceUnsafe keeps a path from passing for a pattern, and from controlling a terminal.
 func replaceUnsafe(c rune) rune {
-	if c <= ' ' || c > '~' || c == '*' || c == ':' {
+	if c <= ' ' ||
+		c > '~' ||
+		c == '*' ||
+		c == ':' {
 		return '_'
 	}
 	return c

@@ -46,7 +46,11 @@ func (w *worker) listVictims(now time.Time) (late []*Request) {
 		if waited >= slowTime && r.route.slowSince.IsZero() {
 			r.route.slowSince = now.Add(-waited)
 		}
-		if r.route.quick >= minSamples && waited >= r.route.lateTime() && r.verdict == nil && !r.IsPoll && !w.wasOnTimeSince(r) {
+		if r.route.quick >= minSamples &&
+			waited >= r.route.lateTime() &&
+			r.verdict == nil &&
+			!r.IsPoll &&
+			!w.wasOnTimeSince(r) {
 			late = append(late, r)
 		}
 	}
@@ -62,7 +66,7 @@ func (r *route) mayHaveDelayed(victim *route) bool {
 		return false
 	}
 	wasSlowFirst := !r.slowSince.IsZero() && (r.quick < minSamples ||
-		victim.lastOnTime.Sub(r.slowSince) > 2*checkInterval && victim.lastOnTime.Sub(r.lastOnTime) > slowTime)
+		(victim.lastOnTime.Sub(r.slowSince) > 2*checkInterval && victim.lastOnTime.Sub(r.lastOnTime) > slowTime))
 	isFlooded := r.startsNow > victim.startsNow && r.startsNow*victim.starts > 3*victim.startsNow*r.starts
 	return wasSlowFirst || isFlooded
 }
@@ -100,7 +104,7 @@ func findCrowd(victim *Request, now time.Time) (crowd []*Request) {
 			continue
 		}
 		// Behind confined requests, any route piles up. A second culprit is one that was never quick.
-		if r.verdict != nil || len(r.worker.confined) > 0 && r.route.quick >= 1 {
+		if r.verdict != nil || (len(r.worker.confined) > 0 && r.route.quick >= 1) {
 			continue
 		}
 		ahead++
@@ -140,14 +144,17 @@ func (t *Tracker) findCommonKey(crowd []*Request, victim *Request) string {
 		groups := make(map[string]group)
 		for _, r := range crowd {
 			key := r.listKeys()[s]
-			if key == "" || key == victim.listKeys()[s] && (s != scopeSection || r.route == victim.route) ||
-				s > scopeClient && t.routes.isMain(r.route) {
+			if key == "" ||
+				(key == victim.listKeys()[s] && (s != scopeSection || r.route == victim.route)) ||
+				(s > scopeClient && t.routes.isMain(r.route)) {
 				continue
 			}
 			g, sender := groups[key], r.findSender(s)
-			g = group{g.size + 1, sender, g.hasSeveral || sender == 0 || g.size > 0 && sender != g.sender}
+			g = group{g.size + 1, sender, g.hasSeveral ||
+				sender == 0 ||
+				(g.size > 0 && sender != g.sender)}
 			groups[key] = g
-			isMost := 4*g.size >= 3*len(crowd) || s == scopeRoute && 3*g.size > len(crowd)
+			isMost := 4*g.size >= 3*len(crowd) || (s == scopeRoute && 3*g.size > len(crowd))
 			if g.size >= minCrowd && isMost && g.hasSeveral {
 				return key
 			}

@@ -80,7 +80,8 @@ func (t *Tracker) Configure(s Settings) {
 	for key, rec := range t.records {
 		isFatal := rec.Confined && rec.Harm.IsFatal() && !rec.IsFormer
 		switch {
-		case s.Off, isNewRelease && !isFatal, rec.IsOnlyCanary && s.Canary == "" && !isNewRelease:
+		case s.Off, isNewRelease &&
+			!isFatal, rec.IsOnlyCanary && s.Canary == "" && !isNewRelease:
 			delete(t.records, key)
 		case isNewRelease:
 			rec.IsFormer, rec.IsOnlyCanary, rec.answers = true, false, 0

@@ -27,11 +27,15 @@ type lingeringClient struct {
 // shouldLinger reports whether to delay the reset of a client whose server is gone: the server has only just responded, or has responded
 // and left client data unread. A client that has no response yet (respondedAt is 0) or rejects writes (deaf) is reset immediately.
 func (l *Loop) shouldLinger(client *side, respondedAt int64, hasUnread bool) bool {
-	if respondedAt == 0 || client.failed || client.deaf || len(l.guests.lingering) >= maxLingering {
+	if respondedAt == 0 ||
+		client.failed ||
+		client.deaf ||
+		len(l.guests.lingering) >= maxLingering {
 		return false
 	}
 	ago := time.Duration(l.now - respondedAt)
-	return ago < recentResponse || ago < lingerTime && (hasUnread || client.readable)
+	return ago < recentResponse ||
+		(ago < lingerTime && (hasUnread || client.readable))
 }
 
 // startLinger takes over a client socket that is registered with the loop. onClose is called once, when the socket is closed.

@@ -177,7 +177,10 @@ func (s *PeerStream) Carry(c Endpoint, msg []byte) error {
 	s.earlyData = nil
 	switch {
 	case len(msg) == 0:
-	case hasEarlyData && s.loopSlot >= 0 && s.state.delayedEnd == 0 && len(msg) <= maxDelayedResponse:
+	case hasEarlyData &&
+		s.loopSlot >= 0 &&
+		s.state.delayedEnd == 0 &&
+		len(msg) <= maxDelayedResponse:
 		s.conn.response = appendFrame(nil, frameMessage, msg) // the writable event wakes the loop, which schedules the flush
 	default:
 		if err := s.sendFrame(frameMessage, msg, nil); err != nil {

@@ -46,8 +46,14 @@ func (s *PeerStream) transferOnce(l *Loop) (res transferResult, err error) {
 
 func (s *PeerStream) isConnDone() bool {
 	c := &s.conn
-	return c.active && c.sendDone && c.recvDone && c.pendingFrame == 0 && (c.eofDelivered || s.local.FD < 0) && len(s.out.left) == 0 &&
-		s.out.piped == 0 && len(s.unsent) == 0
+	return c.active &&
+		c.sendDone &&
+		c.recvDone &&
+		c.pendingFrame == 0 &&
+		(c.eofDelivered || s.local.FD < 0) &&
+		len(s.out.left) == 0 &&
+		s.out.piped == 0 &&
+		len(s.unsent) == 0
 }
 
 func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
@@ -56,7 +62,10 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if c.active && s.local.failed && (c.sendDone || !flushed) && s.local.FD >= 0 { // a reset after EOF, or while wire is full
+	if c.active &&
+		s.local.failed &&
+		(c.sendDone || !flushed) &&
+		s.local.FD >= 0 { // a reset after EOF, or while wire is full
 		s.abortConn(l, Broken)
 	}
 	switch {
@@ -98,7 +107,10 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 		return false, nil
 	}
 	// A busy loop queues the final end frame in l.tardy, so that it can share a packet with the next request.
-	if size == 0 && kind == frameEnd && c.recvDone && l.tardy.enabled {
+	if size == 0 &&
+		kind == frameEnd &&
+		c.recvDone &&
+		l.tardy.enabled {
 		l.tardy.delayEnd(s, l.now)
 		return true, nil
 	}
@@ -207,7 +219,11 @@ func (s *PeerStream) receiveFromPeer(l *Loop) (res transferResult, err error) {
 		}
 	}
 	s.local.more = false
-	s.in.bulk = s.wire.Layer == nil && !s.local.deaf && endKind == 0 && s.parser.headerLen == headerSize && s.parser.remaining >= thin
+	s.in.bulk = s.wire.Layer == nil &&
+		!s.local.deaf &&
+		endKind == 0 &&
+		s.parser.headerLen == headerSize &&
+		s.parser.remaining >= thin
 	s.handleEndFrame(l, endKind, &res)
 	return res, nil
 }

@@ -27,7 +27,7 @@ func (r *ranking) Len() int { return len(*r) }
 
 func (r *ranking) Less(i, j int) bool {
 	a, b := (*r)[i], (*r)[j]
-	return a.weigh() > b.weigh() || a.weigh() == b.weigh() && a.oldest.order < b.oldest.order
+	return a.weigh() > b.weigh() || (a.weigh() == b.weigh() && a.oldest.order < b.oldest.order)
 }
 
 func (r *ranking) Swap(i, j int) {

@@ -159,7 +159,7 @@ func (t *Table) IsExempt(client netip.Addr) bool {
 
 func (t *Table) isExemptLocked(client netip.Addr) bool {
 	return slices.ContainsFunc(t.exempt, func(network netip.Prefix) bool {
-		return network.Contains(client) || network.IsValid() && fairness.GroupClient(network.Addr()) == client
+		return network.Contains(client) || (network.IsValid() && fairness.GroupClient(network.Addr()) == client)
 	})
 }
 

@@ -19,7 +19,7 @@ func segmentPattern(segment []byte, slugHyphens int) string {
 	var digits, capitals, hyphens, others, dot int
 	for i, c := range segment {
 		switch {
-		case 'a' <= c && c <= 'z' || c == '_':
+		case ('a' <= c && c <= 'z') || c == '_':
 		case '0' <= c && c <= '9':
 			digits++
 		case 'A' <= c && c <= 'Z':
@@ -38,9 +38,16 @@ func segmentPattern(segment []byte, slugHyphens int) string {
 		}
 	}
 	// One digit is allowed in words such as v2, oauth2 and shop.v1.Orders.
-	isNumbered := digits > 1 || digits == 1 && dot == 0 && (capitals > 0 || len(segment) == 1 || len(segment) > maxNumberedLen)
-	isRandom := capitals > 2 && 4*capitals > len(segment) || isLowerCaseToken(segment)
-	if isNumbered || isRandom || others > 0 || hyphens >= slugHyphens || len(segment) > maxWordLen {
+	isNumbered := digits > 1 ||
+		(digits == 1 &&
+			dot == 0 &&
+			(capitals > 0 || len(segment) == 1 || len(segment) > maxNumberedLen))
+	isRandom := (capitals > 2 && 4*capitals > len(segment)) || isLowerCaseToken(segment)
+	if isNumbered ||
+		isRandom ||
+		others > 0 ||
+		hyphens >= slugHyphens ||
+		len(segment) > maxWordLen {
 		return idPattern
 	}
 	return ""
@@ -59,13 +66,16 @@ func findFilePattern(extension []byte) string {
 // isNamespace reports whether a segment's children are usually literal words, however many there are.
 func isNamespace(segment string) bool {
 	return slices.Contains([]string{"api", "admin", "auth", "rest", "rpc", "trpc"}, segment) || strings.HasSuffix(segment, "Service") ||
-		len(segment) == 2 && segment[0] == 'v'
+		(len(segment) == 2 && segment[0] == 'v')
 }
 
 // isMalformed reports whether a path looks like a scanner's probe, to which many frameworks respond with 500.
 func isMalformed(path []byte) bool {
 	decoded, err := url.PathUnescape(string(path))
-	return err != nil || !utf8.ValidString(decoded) || strings.Contains(decoded, "..") || strings.ContainsAny(decoded, "<>\"'`\\{};") ||
+	return err != nil ||
+		!utf8.ValidString(decoded) ||
+		strings.Contains(decoded, "..") ||
+		strings.ContainsAny(decoded, "<>\"'`\\{};") ||
 		strings.ContainsFunc(decoded, unicode.IsControl)
 }
 

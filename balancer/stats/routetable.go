@@ -100,7 +100,7 @@ func (t *RouteTable) findRoute(r *Request) *segment {
 		t.isPruned = true
 		t.pruneRoutes(&t.root, (*routeCounts).isRare)
 	}
-	if t.size+maxDepth+1 > maxSegments || t.size >= maxSegments*9/10 && r.Status < 500 {
+	if t.size+maxDepth+1 > maxSegments || (t.size >= maxSegments*9/10 && r.Status < 500) {
 		return nil
 	}
 	return t.walkPath(r, true)
@@ -108,15 +108,18 @@ func (t *RouteTable) findRoute(r *Request) *segment {
 
 // canCreateRoute reports whether r shows that its route exists. A redirected GET does not: a site with a login redirects any path.
 func canCreateRoute(r *Request) bool {
-	hasHung := r.Took >= OverdueTime || r.Status == StatusAbandoned && r.Took >= time.Second
+	hasHung := r.Took >= OverdueTime || (r.Status == StatusAbandoned && r.Took >= time.Second)
 	if r.Cause == CauseConfined {
 		return true
 	}
 	switch string(r.Method) {
 	case "GET", "HEAD", "OPTIONS":
-		return r.Status < 300 || r.Status == 304 || r.HadWorker && (r.Status >= 500 || hasHung)
+		return r.Status < 300 ||
+			r.Status == 304 ||
+			(r.HadWorker && (r.Status >= 500 || hasHung))
 	case "POST", "PUT", "PATCH", "DELETE", "QUERY":
-		return r.Status < 400 || r.HadWorker && (r.Status >= 500 || hasHung)
+		return r.Status < 400 ||
+			(r.HadWorker && (r.Status >= 500 || hasHung))
 	}
 	return false
 }
@@ -183,11 +186,15 @@ func (t *RouteTable) makeRoomForWord(s *segment, r *Request) bool {
 	var words []string
 	hyphenated := 0
 	for name, child := range s.children {
-		if name != idPattern && name[0] != '*' && (!s.isNamespace || child.isRare()) {
+		if name != idPattern &&
+			name[0] != '*' &&
+			(!s.isNamespace || child.isRare()) {
 			words, hyphenated = append(words, name), hyphenated+min(strings.Count(name, "-"), 1)
 		}
 	}
-	if !s.isNamespace && len(words) < maxWords && (hyphenated < maxHyphenated || string(r.Method) != "GET") {
+	if !s.isNamespace &&
+		len(words) < maxWords &&
+		(hyphenated < maxHyphenated || string(r.Method) != "GET") {
 		return true
 	}
 	for _, word := range words {
@@ -278,7 +285,7 @@ func (t *RouteTable) Advance() {
 		}
 	})
 	t.pruneRoutes(&t.root, func(c *routeCounts) bool {
-		isNeeded := c.comparison.HalfHour.Requests > 0 || len(c.failures) > 0 && time.Since(c.failures[0].Time) < 24*time.Hour
+		isNeeded := c.comparison.HalfHour.Requests > 0 || (len(c.failures) > 0 && time.Since(c.failures[0].Time) < 24*time.Hour)
 		return c.sumHalfHour().Requests == 0 && (!isNeeded || t.size > maxSegments/2)
 	})
 }

@@ -64,7 +64,11 @@ func TestCounterKeepsEachKindApart(t *testing.T) {
 	c.AddReport(&report)
 	got := c.Totals()
 	c.CountCause("full")
-	if got.Classes != [5]uint64{0, 2, 0, 1, 1} || got.Failed() != 1 || got.Served != 3 || got.Overdue != 2 || got.Causes["full"] != 1 {
+	if got.Classes != [5]uint64{0, 2, 0, 1, 1} ||
+		got.Failed() != 1 ||
+		got.Served != 3 ||
+		got.Overdue != 2 ||
+		got.Causes["full"] != 1 {
 		t.Errorf("got %+v", got)
 	}
 	if m := got.Mean(); int(m.Queue*30+.5) != 10 || int(m.Worker*30+.5) != 30 || int(m.Client*30+.5) != 30 {

@@ -37,7 +37,10 @@ func (p *Pacer) Step(t Turn, now time.Time) int {
 	switch {
 	case p.window > 0:
 		p.adjustWindow(t, now)
-	case t.Active >= slowTurn && t.Share >= minPacedShare && t.Reads >= minReads && !now.Before(p.restUntil):
+	case t.Active >= slowTurn &&
+		t.Share >= minPacedShare &&
+		t.Reads >= minReads &&
+		!now.Before(p.restUntil):
 		*p = Pacer{window: max(float64(t.Reads)*float64(targetTurn)/float64(t.Active), 1)}
 	}
 	return int(p.window)
@@ -55,7 +58,7 @@ func (p *Pacer) adjustWindow(t Turn, now time.Time) {
 		p.calm++
 	}
 	// Either the messages are not what makes the turns long, or holding them leaves the worker without work.
-	if t.Active >= slowTurn || t.Held > 0 && t.Idle > t.Active/4 {
+	if t.Active >= slowTurn || (t.Held > 0 && t.Idle > t.Active/4) {
 		p.misses++
 	} else if t.Active <= targetTurn+targetTurn/8 {
 		p.misses = max(p.misses-forgiven, 0)

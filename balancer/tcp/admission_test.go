@@ -18,7 +18,10 @@ func TestEnterGivesBothSlotsBack(t *testing.T) {
 	s.InitGate(app, Gate{}) // ignored: the first call wins
 	enter := func(client string) func() { return s.Enter(app, netip.MustParseAddr(client)) }
 	first, same, second, third := enter("2001:db8::1"), enter("2001:db8::2"), enter("127.0.0.1"), enter("127.0.0.2")
-	if first == nil || same != nil || second == nil || third != nil {
+	if first == nil ||
+		same != nil ||
+		second == nil ||
+		third != nil {
 		t.Fatal("want one connection of each client, and two in all")
 	}
 	if got, want := s.GateStats(app), (GateStats{Open: 2, Clients: 2, OverLimit: 1, OverPerClient: 1}); got != want {

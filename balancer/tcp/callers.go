@@ -44,7 +44,7 @@ func (ls *ListenerSet) FindOutsider(app string) (client netip.Addr, hasUnseen bo
 		if seen := l.outsider.Load(); seen != nil {
 			client = *seen
 		}
-		hasUnseen = hasUnseen || !l.bound.Addr().IsLoopback() && l.group.hasTaken()
+		hasUnseen = hasUnseen || (!l.bound.Addr().IsLoopback() && l.group.hasTaken())
 	}
 	return client, hasUnseen
 }

@@ -33,7 +33,9 @@ func (c *conn) claimTarget() (r balancer.PickResult, claimed bool, out placement
 
 func (c *conn) claimTargetLocked() (r balancer.PickResult, claimed bool, out placement) {
 	w, step := &c.wait, c.picker.Next(&c.way, c, c.pickInfo())
-	if step.ShouldWait() && !c.s.isClosing() && (w.waiting || c.s.transport.waiting.add(c, &c.s.wg)) {
+	if step.ShouldWait() &&
+		!c.s.isClosing() &&
+		(w.waiting || c.s.transport.waiting.add(c, &c.s.wg)) {
 		delay := max(time.Until(step.Until), c.s.o.minRetryDelay)
 		if w.waiting = true; w.timer == nil {
 			w.timer = time.AfterFunc(delay, c.wakeUp)
@@ -71,7 +73,8 @@ func (c *conn) WakeFunc() func() { return c.wakeUp }
 
 // IsWorkerComing implements balancer.Client. It reports whether a worker of the app is expected soon.
 func (c *conn) IsWorkerComing() bool {
-	return c.s.o.Coming != nil && c.s.o.Coming(c.app) || c.s.o.Stalled != nil && c.s.o.Stalled(c.app) ||
+	return (c.s.o.Coming != nil && c.s.o.Coming(c.app)) ||
+		(c.s.o.Stalled != nil && c.s.o.Stalled(c.app)) ||
 		c.s.o.Balancer.Coming(c.app, time.Now())
 }
 

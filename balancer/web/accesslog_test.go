@@ -53,8 +53,11 @@ func TestExchangeIsCountedByPhase(t *testing.T) {
 		var classes [6]uint64
 		classes[c.class] = 1
 		diff := got.Time.Plus(c.time, -1)
-		if got.Classes != [5]uint64(classes[1:]) || math.Abs(diff.Queue)+math.Abs(diff.Worker)+math.Abs(diff.Client) > 1e-6 ||
-			got.Overdue != c.overdue || got.Served != c.served || x.rec.cause != "" && got.Causes[x.rec.cause] != 1 {
+		if got.Classes != [5]uint64(classes[1:]) ||
+			math.Abs(diff.Queue)+math.Abs(diff.Worker)+math.Abs(diff.Client) > 1e-6 ||
+			got.Overdue != c.overdue ||
+			got.Served != c.served ||
+			(x.rec.cause != "" && got.Causes[x.rec.cause] != 1) {
 			t.Errorf("%s: got %+v, want %+v", name, got, c)
 		}
 	}

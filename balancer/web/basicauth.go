@@ -60,7 +60,10 @@ func toCheckResult(valid bool) checkResult {
 // NewBasicAuth returns a BasicAuth for a non-empty map of users to password hashes. Browsers prompt once per realm. verify may be slow.
 func NewBasicAuth(realm string, users map[string]string, verify func(hash, password string) bool) *BasicAuth {
 	realm = strings.Map(func(r rune) rune {
-		if r == '"' || r == '\\' || r < ' ' || r == 0x7f {
+		if r == '"' ||
+			r == '\\' ||
+			r < ' ' ||
+			r == 0x7f {
 			return '_'
 		}
 		return r

@@ -23,7 +23,7 @@ type bodyFramer struct {
 
 func (f *bodyFramer) reset(h *http1.Message, out http1.Framing, sendTrailers bool) {
 	*f = bodyFramer{in: h.Body, out: out, remaining: h.Size, sendTrailers: sendTrailers}
-	f.done = f.in == http1.NoBody || f.in == http1.FixedLength && f.remaining == 0
+	f.done = f.in == http1.NoBody || (f.in == http1.FixedLength && f.remaining == 0)
 	if f.in == http1.Chunked {
 		f.skip = h.HopByHopFilter()
 	}

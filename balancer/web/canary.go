@@ -80,8 +80,12 @@ func (c *Canary) cookieValue(s *shard, key []byte, side balancer.Side) string {
 // which are identical in all releases, and ACME challenges are never deferred.
 func (x *exchange) deferFile(file Presence, path []byte) bool {
 	v := x.info.sticky.canary
-	if v == nil || v.path != nil || file == MaybeAsset || isChallenge(path) ||
-		v.side == balancer.AnySide || v.side == v.sideOf(x.client.shard.engine.opts.Node) {
+	if v == nil ||
+		v.path != nil ||
+		file == MaybeAsset ||
+		isChallenge(path) ||
+		v.side == balancer.AnySide ||
+		v.side == v.sideOf(x.client.shard.engine.opts.Node) {
 		return false
 	}
 	v.file, v.path = file, bytes.Clone(path)
@@ -92,7 +96,7 @@ func (x *exchange) deferFile(file Presence, path []byte) bool {
 // whether it took over the request.
 func (x *exchange) serveDeferredFile() bool {
 	v := x.info.sticky.canary
-	if v.file == Absent || x.claimed && x.claim.Target.Kind == balancer.KindPeer {
+	if v.file == Absent || (x.claimed && x.claim.Target.Kind == balancer.KindPeer) {
 		return false
 	}
 	file := v.file
@@ -110,15 +114,22 @@ func (v *canaryVisit) markResponse(up *upstream, resp *http1.Response) {
 		side = v.sideOf(up.target.ID)
 	}
 	ctype := getHeader(&resp.Message, "content-type")
-	isPage := len(ctype) >= len("text/html") && http1.Is(ctype[:len("text/html")], "text/html") || ctype == nil && v.wantsPage
+	isPage := (len(ctype) >= len("text/html") && http1.Is(ctype[:len("text/html")], "text/html")) ||
+		(ctype == nil && v.wantsPage)
 	// A tab opened before the canary may never load another page, so API calls set the cookie too. Files do not: any server may have them.
 	// A peer may respond from its kept assets, which have no Last-Modified.
-	isFile := up.target.Kind == kindFiles || v.file == Present || v.wantsFile || getHeader(&resp.Message, "last-modified") != nil
-	isFirstCall := v.browser && v.cookieSide == balancer.AnySide && !isCacheable(resp) && !isFile
+	isFile := up.target.Kind == kindFiles ||
+		v.file == Present ||
+		v.wantsFile ||
+		getHeader(&resp.Message, "last-modified") != nil
+	isFirstCall := v.browser &&
+		v.cookieSide == balancer.AnySide &&
+		!isCacheable(resp) &&
+		!isFile
 	needsCookie := side != v.cookieSide && (isPage || isFirstCall)
 	caching := getHeader(&resp.Message, "cache-control")
 	isCanaryContent := side == balancer.CanarySide && (isPage ||
-		isCacheable(resp) && up.target.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
+		(isCacheable(resp) && up.target.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable"))))
 	if (needsCookie || isCanaryContent) && !bytes.Contains(caching, []byte("no-store")) {
 		replaceCacheHeaders(resp, "private, no-cache")
 	}

@@ -75,7 +75,7 @@ func TestCanaryMarksAnswers(t *testing.T) {
 		v := canary.newVisit(s, requestWith(t, c.request), &routeResult{origin: origin{secure: true}})
 		v.markResponse(&upstream{shard: s, target: target{Target: c.from}}, &a)
 		cookie, attributes, _ := strings.Cut(string(getHeader(&a.Message, "set-cookie")), ";")
-		if cookie != c.cookie || cookie != "" && !strings.Contains(attributes, "Secure") {
+		if cookie != c.cookie || (cookie != "" && !strings.Contains(attributes, "Secure")) {
 			t.Errorf("%s: got the cookie %q with %q, want %q", name, cookie, attributes, c.cookie)
 		}
 		if got := string(getHeader(&a.Message, "cache-control")); (got == "private, no-cache") != c.private {

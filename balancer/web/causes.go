@@ -97,7 +97,9 @@ func (c *client) countRefusal(site *Site, refusal *http1.StatusError) (cause str
 // A streamed response is timed up to its headers, unless the client was slow to read it.
 func (x *exchange) countExchange() {
 	rec, counter := &x.rec, x.site.derived.counter
-	if rec.cause == "" && rec.status >= 400 && (x.site.derived.isStatic || x.up != nil && x.up.target.Kind == kindFiles) {
+	if rec.cause == "" &&
+		rec.status >= 400 &&
+		(x.site.derived.isStatic || (x.up != nil && x.up.target.Kind == kindFiles)) {
 		rec.cause = causeFile
 	}
 	if counter == nil || rec.counted {
@@ -126,7 +128,8 @@ func (x *exchange) countExchange() {
 		status = 502
 	}
 	// Instant refusals and waits for a missing worker are not app latency. A request counted as overdue looks hung until it is timed.
-	if rec.sentAt == 0 && rec.cause != "" && now-rec.start < time.Millisecond || rec.cause == causeNoWorker && !rec.overdue {
+	if (rec.sentAt == 0 && rec.cause != "" && now-rec.start < time.Millisecond) ||
+		(rec.cause == causeNoWorker && !rec.overdue) {
 		counter.CountRefused(status)
 	} else {
 		counter.Count(status, max(sentAt-rec.start, 0), respondedAt-sentAt-upload, upload+download)
@@ -148,7 +151,10 @@ func (x *exchange) abortResponse() {
 
 // countOverdue counts a request that has taken longer than stats.OverdueTime, at most once, so that hung requests are visible.
 func (x *exchange) countOverdue(now time.Duration) {
-	if rec := &x.rec; now-rec.start > stats.OverdueTime && !rec.overdue && x.site.derived.counter != nil && x.client.conn.Peer == "" {
+	if rec := &x.rec; now-rec.start > stats.OverdueTime &&
+		!rec.overdue &&
+		x.site.derived.counter != nil &&
+		x.client.conn.Peer == "" {
 		rec.overdue = true
 		x.site.derived.counter.CountOverdue()
 	}
@@ -158,7 +164,11 @@ func (x *exchange) countOverdue(now time.Duration) {
 const silenceTime = 300 * time.Millisecond
 
 func (x *exchange) reportSilence(now time.Duration) {
-	if x.up == nil || x.up.uses == 0 || x.up.dialed.OnSilence == nil || x.rec.silent || now-x.rec.sentAt < silenceTime {
+	if x.up == nil ||
+		x.up.uses == 0 ||
+		x.up.dialed.OnSilence == nil ||
+		x.rec.silent ||
+		now-x.rec.sentAt < silenceTime {
 		return
 	}
 	x.rec.silent = true

@@ -159,7 +159,10 @@ func (c *client) Ready() bool {
 		case c.state == clientMultiplexed:
 			return c.session.handleReady()
 		case c.state == clientIgnored:
-		case c.exch == nil && !c.isStream() && c.sock.Full() && !c.sock.Failed(): // the responses to a pipeline must not pile up
+		case c.exch == nil &&
+			!c.isStream() &&
+			c.sock.Full() &&
+			!c.sock.Failed(): // the responses to a pipeline must not pile up
 		case c.exch == nil:
 			more = c.readRequest()
 		default:
@@ -191,7 +194,10 @@ func (c *client) readRequest() (more bool) {
 		}
 	}
 	c.unscanned = false
-	if c.scanPos == 0 && len(b) >= 2 && b[0] == '\r' && b[1] == '\n' { // some old clients send a CRLF after a body
+	if c.scanPos == 0 &&
+		len(b) >= 2 &&
+		b[0] == '\r' &&
+		b[1] == '\n' { // some old clients send a CRLF after a body
 		b = b[2:]
 	}
 	maxBytes, maxCount := c.headerLimits()
@@ -239,7 +245,11 @@ func (c *client) headerLimits() (maxBytes, maxCount int) {
 // close closes the connection after pending output is sent. It lingers if the client may still be sending, because an immediate close would
 // cause a reset that destroys the response (RFC 9112, 9.6). fullyRead means that all input was consumed.
 func (c *client) close(fullyRead bool) {
-	if c.isStream() || fullyRead && !c.sock.Full() && !c.sock.Readable() && c.conn.Side.Layer == nil {
+	if c.isStream() ||
+		(fullyRead &&
+			!c.sock.Full() &&
+			!c.sock.Readable() &&
+			c.conn.Side.Layer == nil) {
 		c.sock.Close(false)
 		return
 	}
@@ -279,7 +289,9 @@ func (c *client) isLingerOver(now time.Duration) bool {
 	} else if c.shard.engine.draining.Load() { // do not delay the exit of this process
 		maxIdle, maxTotal = lingerTimeout, lingerTimeout
 	}
-	return elapsed >= maxIdle && !c.sock.Full() || elapsed >= bodyTimeout || c.discardStart != 0 && now-c.discardStart >= maxTotal
+	return (elapsed >= maxIdle && !c.sock.Full()) ||
+		elapsed >= bodyTimeout ||
+		(c.discardStart != 0 && now-c.discardStart >= maxTotal)
 }
 
 // hasDisconnected reports whether a client awaiting its response has closed the connection. Any data read is saved for later.
@@ -301,7 +313,11 @@ const unusedStreamTimeout = 2 * time.Second
 
 // closeIfIdle closes an idle connection that has served a request, and reports whether it did. Peers first get time to learn of the drain.
 func (c *client) closeIfIdle() bool {
-	if c.exch != nil || c.state != clientOpen || len(c.pending) > 0 || c.served == 0 || c.sock.Full() {
+	if c.exch != nil ||
+		c.state != clientOpen ||
+		len(c.pending) > 0 ||
+		c.served == 0 ||
+		c.sock.Full() {
 		return false
 	}
 	if c.conn.Peer != "" {
@@ -343,11 +359,17 @@ func (c *client) checkTimeouts(now time.Duration) {
 		refusal := &http1.StatusError{Status: 408, Reason: "the request did not come in time"}
 		c.countRefusal(nil, refusal)
 		c.sendRefusal(refusal, looksLikeHEAD(c.pending), nil, nil)
-	case c.conn.Peer != "" && elapsed >= idle && (c.sock.Full() || c.tcp.Unsent() > 0): // the peer's client paused
+	case c.conn.Peer != "" &&
+		elapsed >= idle &&
+		(c.sock.Full() || c.tcp.Unsent() > 0): // the peer's client paused
 		c.waitStart = now
 	case len(c.pending) == 0 && elapsed >= idle:
 		c.sock.Close(false)
-	case c.conn.Peer != "" && c.shard.engine.closeIdle.Load() && len(c.pending) == 0 && !c.sock.Full() && elapsed >= unusedStreamTimeout:
+	case c.conn.Peer != "" &&
+		c.shard.engine.closeIdle.Load() &&
+		len(c.pending) == 0 &&
+		!c.sock.Full() &&
+		elapsed >= unusedStreamTimeout:
 		c.sock.Close(false)
 	}
 }

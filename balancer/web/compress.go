@@ -76,7 +76,7 @@ func (x *exchange) maybeCompress(resp *http1.Response) {
 		if resp.DeclaredSize = -1; x.info.encoding.weakTags {
 			markCompressed(resp)
 		}
-	case size >= 0 && size < minCompressSize || !isCompressible(resp):
+	case (size >= 0 && size < minCompressSize) || !isCompressible(resp):
 	default:
 		if !x.info.isHEAD {
 			x.resp.compressor = x.client.shard.engine.compressors.get(x.info.client.Addr())
@@ -121,7 +121,7 @@ func isCompressible(resp *http1.Response) bool {
 		case http1.Is(f.Name, "content-type"):
 			mediaType, _, _ := bytes.Cut(bytes.ToLower(f.Value), []byte{';'})
 			mediaType = bytes.TrimSpace(mediaType)
-			isText = bytes.HasPrefix(mediaType, []byte("text/")) && string(mediaType) != "text/event-stream" ||
+			isText = (bytes.HasPrefix(mediaType, []byte("text/")) && string(mediaType) != "text/event-stream") ||
 				bytes.HasSuffix(mediaType, []byte("+json")) || bytes.HasSuffix(mediaType, []byte("+xml"))
 			for _, other := range [...]string{"application/json", "application/javascript", "application/xml", "application/wasm"} {
 				isText = isText || string(mediaType) == other

@@ -40,7 +40,7 @@ func TestWhichAnswersAreCompressed(t *testing.T) {
 				t.Errorf("%s: got %s: %s, want compressed = %v", head, name, got, want)
 			}
 		}
-		if string(getHeader(&a.Message, "vary")) != "Accept-Encoding" || want && a.DeclaredSize != -1 {
+		if string(getHeader(&a.Message, "vary")) != "Accept-Encoding" || (want && a.DeclaredSize != -1) {
 			t.Errorf("%s: Vary is missing, or the length of the plain body is promised", head)
 		}
 	}

@@ -132,7 +132,9 @@ func (s *shard) releaseDial(t target, err error) {
 func (s *shard) serveDialQueue(t target) {
 	for q := s.dials[t]; q != nil && len(q.waiting) > 0; {
 		x, alive := q.waiting[0].exch, q.waiting[0].exch.gen == q.waiting[0].gen
-		if alive && q.active >= maxDials && (!s.hasIdle(t) || !x.canReuseConn(x.info)) {
+		if alive &&
+			q.active >= maxDials &&
+			(!s.hasIdle(t) || !x.canReuseConn(x.info)) {
 			return
 		}
 		if q.waiting = q.waiting[1:]; alive {

@@ -85,7 +85,8 @@ func (x *exchange) dispatch() {
 		x.connectToTarget()
 		return
 	}
-	x.rec.noWorker = x.rec.noWorker || untried && !x.attempt.Forwarded && errors.Is(step.Err, balancer.ErrNoTarget)
+	x.rec.noWorker = x.rec.noWorker ||
+		(untried && !x.attempt.Forwarded && errors.Is(step.Err, balancer.ErrNoTarget))
 	x.isFinal = step.IsFinal
 	switch full := errors.Is(step.Err, balancer.ErrFull); {
 	case x.queued:
@@ -211,7 +212,10 @@ func (x *exchange) retryRequest(done balancer.DoneInfo, elsewhere bool) {
 	switch x.tries++; {
 	case x.tries < maxTries:
 		x.dispatch()
-	case elsewhere && x.client.isStream() && x.info.port == 0 && time.Now().Before(x.attempt.Deadline):
+	case elsewhere &&
+		x.client.isStream() &&
+		x.info.port == 0 &&
+		time.Now().Before(x.attempt.Deadline):
 		// A few HTTP/2 page loads can overflow a worker's listen backlog without overloading it.
 		x.dispatch()
 	case elsewhere && x.client.shard.engine.handedOver.Load() && time.Now().Before(x.attempt.Deadline):

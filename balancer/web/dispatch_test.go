@@ -65,7 +65,10 @@ func TestRequestIsTriedFourTimes(t *testing.T) {
 	if got := s.fetch("GET / HTTP/1.1\r\nHost: shop.test\r\n\r\n"); !strings.Contains(got, textBusy) {
 		t.Errorf("got %q, want %q", got, textBusy)
 	}
-	if st, claims := s.e.Stats(), s.bal.Counts(); st.Retried != 4 || st.Failed != 1 || claims.Taken != 4 || claims.Returned != 4 {
+	if st, claims := s.e.Stats(), s.bal.Counts(); st.Retried != 4 ||
+		st.Failed != 1 ||
+		claims.Taken != 4 ||
+		claims.Returned != 4 {
 		t.Errorf("got %+v and %+v, want four tries and their claims back", st, claims)
 	}
 }

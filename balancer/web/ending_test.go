@@ -200,7 +200,10 @@ func testSilentAnswerToAPostBecomesAStream(t *testing.T, at topology) {
 		})
 		streams, _ := s.owner().bal.Picker("shop").CountStreams("w")
 		open := s.owner().e.ListUnfinished("w")
-		if streams != c.streams || open.Requests != 1-streams || len(open.Answers) != 1 || open.Answers[0].IsQuiet != (streams == 1) {
+		if streams != c.streams ||
+			open.Requests != 1-streams ||
+			len(open.Answers) != 1 ||
+			open.Answers[0].IsQuiet != (streams == 1) {
 			t.Errorf("after %v: %d streams and %+v", c.silence, streams, open)
 		}
 	}
@@ -232,7 +235,10 @@ func testCutWorkerRepeatsOnlyWhatIsSafe(t *testing.T, at topology) {
 	failed := s.owner().e.CutWorker("w")
 	_, err = io.ReadAll(download.Body)
 	got := <-results + "\n" + <-results
-	if failed != 2 || err == nil || !strings.Contains(got, "GET 200 successor") || !strings.Contains(got, "PUT 502") {
+	if failed != 2 ||
+		err == nil ||
+		!strings.Contains(got, "GET 200 successor") ||
+		!strings.Contains(got, "PUT 502") {
 		t.Errorf("%d have failed; the download ends with %v; the others:\n%s", failed, err, got)
 	}
 }

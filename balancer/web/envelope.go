@@ -110,7 +110,10 @@ func (x *exchange) wrapResponse(up *upstream, resp *http1.Response) *bodyWrapper
 	if session.isHandshake {
 		idStart = openPacketRE
 	}
-	if idStart == nil || resp.Status != 200 || resp.Body == http1.NoBody || resp.Body == http1.FixedLength && resp.Size == 0 {
+	if idStart == nil ||
+		resp.Status != 200 ||
+		resp.Body == http1.NoBody ||
+		(resp.Body == http1.FixedLength && resp.Size == 0) {
 		return nil
 	}
 	return &bodyWrapper{idStart: idStart, issueEnvelope: x.issueEnvelope}

@@ -71,7 +71,7 @@ func testEnvelopesInBodies(t *testing.T, at topology) {
 			}
 			envelope := anyEnvelope.FindString(got)
 			next, _ := parseResponse(t, s.fetch("POST /?a&sid="+envelope+"own&b= HTTP/1.1\r\n"+shopEnd))
-			if next.Header.Get("Query") != "a&sid=own&b=" || envelope != "" && next.Header.Get("Worker") != first.Header.Get("Worker") {
+			if next.Header.Get("Query") != "a&sid=own&b=" || (envelope != "" && next.Header.Get("Worker") != first.Header.Get("Worker")) {
 				t.Errorf("%s: %v after %v", target, next.Header, first.Header)
 			}
 		}

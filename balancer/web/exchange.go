@@ -132,7 +132,11 @@ func (c *client) serveRequest(r *http1.Request, b []byte) (more bool) {
 // reframeRequest prepares part of the request body for forwarding and enforces the site's size limit.
 func (x *exchange) reframeRequest(b []byte) (data, rest []byte, refusal *http1.StatusError) {
 	data, rest, refusal = x.req.reframe(b, x.client.shard.frameBuf)
-	if limit := x.site.MaxBody; refusal == nil && limit > 0 && x.req.sent > limit && x.client.conn.Peer == "" && x.state != stateTunnel {
+	if limit := x.site.MaxBody; refusal == nil &&
+		limit > 0 &&
+		x.req.sent > limit &&
+		x.client.conn.Peer == "" &&
+		x.state != stateTunnel {
 		refusal = refuseTooLarge()
 	}
 	return data, rest, refusal
@@ -203,7 +207,10 @@ func (x *exchange) forwardUpload() (more bool) {
 		x.fail(refusal)
 		return true
 	}
-	if x.hasGRPCWorkers() && x.rawReq != nil && x.state == stateSent && len(x.rawReq)+len(data) <= maxReplaySize {
+	if x.hasGRPCWorkers() &&
+		x.rawReq != nil &&
+		x.state == stateSent &&
+		len(x.rawReq)+len(data) <= maxReplaySize {
 		x.rawReq = append(x.rawReq, data...)
 	} else {
 		x.rawReq = nil // the request can no longer be replayed
@@ -248,7 +255,9 @@ func (x *exchange) releaseUpstream(up *upstream) {
 	s := x.client.shard
 	up.exch = nil
 	// After a slow download, the peer may have sent its last byte long ago and be about to close the connection.
-	if !x.req.done || up.noReuse || up.target.Kind == balancer.KindPeer && s.now()-x.rec.respondedAt >= peerIdleTimeout/2 {
+	if !x.req.done ||
+		up.noReuse ||
+		(up.target.Kind == balancer.KindPeer && s.now()-x.rec.respondedAt >= peerIdleTimeout/2) {
 		up.sock.Close(!x.req.done)
 		return
 	}
@@ -323,16 +332,25 @@ func (x *exchange) checkTimeouts(now time.Duration) {
 		if idle := x.client.shard.engine.opts.Relay.Idle(); idle > 0 && now-max(x.req.lastRead, x.resp.lastRead) >= idle {
 			x.client.sock.Close(true)
 		}
-	case !x.req.done && x.req.flow == flowing && !mayIdle && now-x.req.lastRead >= bodyTimeout:
+	case !x.req.done &&
+		x.req.flow == flowing &&
+		!mayIdle &&
+		now-x.req.lastRead >= bodyTimeout:
 		x.fail(&http1.StatusError{Status: 408, Reason: "the body of the request did not come in time"})
-	case x.resp.flow == stalled && !mayIdle && !x.client.isStream() && !x.progress.acks.pollProgress(x.client.tcp, now) &&
+	case x.resp.flow == stalled &&
+		!mayIdle &&
+		!x.client.isStream() &&
+		!x.progress.acks.pollProgress(x.client.tcp, now) &&
 		now-max(x.resp.lastRead, x.progress.acks.lastAck) >= bodyTimeout:
 		x.client.sock.Close(true) // the client stopped reading
 	case x.state == stateBuffering && now-x.rec.respondedAt >= bufferTimeout:
 		x.flushBuffered()
 	case x.req.done && x.client.hasDisconnected():
 		x.client.sock.Close(true)
-	case x.req.done && x.state == stateSent && x.site.ResponseTimeout > 0 && x.client.conn.Peer == "" &&
+	case x.req.done &&
+		x.state == stateSent &&
+		x.site.ResponseTimeout > 0 &&
+		x.client.conn.Peer == "" &&
 		now-max(x.req.lastRead, x.resp.lastRead) >= x.site.ResponseTimeout:
 		x.fail(&http1.StatusError{Status: 504, Reason: "the worker did not answer in time"})
 	}

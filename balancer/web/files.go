@@ -115,7 +115,7 @@ func (x *exchange) sendUnstoredFile(path string) {
 	if ok {
 		r = toStored(r)
 	}
-	if !ok || r.Compresses && x.site.Compress {
+	if !ok || (r.Compresses && x.site.Compress) {
 		x.sendFileFromDisk()
 		return
 	}

@@ -160,7 +160,10 @@ func (e *Engine) askStrangers(site *Site, request []byte, edits *HeaderEdits, ve
 	if againErr != nil || err != nil || resp.Status >= 500 {
 		return cache.Response{}, errNoResponse
 	}
-	if body == nil || !isPublic(resp) || !isAlike(head, resp) || !isAlike(head, again) {
+	if body == nil ||
+		!isPublic(resp) ||
+		!isAlike(head, resp) ||
+		!isAlike(head, again) {
 		return pass, nil
 	}
 	return toStored(cache.Response{Headers: resp.Headers, Body: body, Version: headVersion, Lifetime: hashedLifetime}), nil
@@ -171,7 +174,10 @@ func isPublic(resp *http1.Response) bool {
 	return resp.Status == 200 && isImmutable(resp.Headers) && !slices.ContainsFunc(resp.Headers, func(f http1.Header) bool {
 		isPage := http1.Is(f.Name, "content-type") && bytes.HasPrefix(f.Value, []byte("text/html"))
 		varies := http1.Is(f.Name, "vary") && !http1.Is(f.Value, "accept-encoding")
-		return isPage || varies || http1.Is(f.Name, "set-cookie") || http1.Is(f.Name, "content-encoding")
+		return isPage ||
+			varies ||
+			http1.Is(f.Name, "set-cookie") ||
+			http1.Is(f.Name, "content-encoding")
 	})
 }
 
@@ -179,7 +185,10 @@ func isPublic(resp *http1.Response) bool {
 func isAlike(head, get *http1.Response) bool {
 	list := func(resp *http1.Response) []http1.Header {
 		return slices.DeleteFunc(slices.Clone(resp.Headers), func(f http1.Header) bool {
-			return isOfOneResponse(f) || http1.Is(f.Name, "etag") || http1.Is(f.Name, "last-modified") || http1.Is(f.Name, "vary")
+			return isOfOneResponse(f) ||
+				http1.Is(f.Name, "etag") ||
+				http1.Is(f.Name, "last-modified") ||
+				http1.Is(f.Name, "vary")
 		})
 	}
 	return slices.EqualFunc(list(head), list(get), func(a, b http1.Header) bool {

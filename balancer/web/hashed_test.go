@@ -128,7 +128,10 @@ func testHashedFileComesFromMemory(t *testing.T, at topology) {
 			{"GET", "Range", "bytes=100000-", 206, "", script[100000:]},
 		} {
 			status, headers, body := s.ask(client, c.method, http.Header{c.name: {c.value}})
-			if status != c.status || headers.Get("Content-Encoding") != c.encoding || body != c.body || headers.Get("X-App") != "shop" {
+			if status != c.status ||
+				headers.Get("Content-Encoding") != c.encoding ||
+				body != c.body ||
+				headers.Get("X-App") != "shop" {
 				t.Errorf("%s with %s: %s: %d, %v and %d bytes", c.method, c.name, c.value, status, headers, len(body))
 			}
 			if status == 200 && c.encoding == "" && !maps.EqualFunc(headers, fromWorker, slices.Equal) {

@@ -58,7 +58,7 @@ func (c *client) appendRequestID(headers []http1.Header, id []byte) []http1.Head
 
 // shouldDropHeader reports whether a request header is not forwarded: internal headers, and proxy headers sent by a client.
 func (c *client) shouldDropHeader(name []byte) bool {
-	return isInternalHeader(name) || c.isVisitor() && isProxyHeader(name)
+	return isInternalHeader(name) || (c.isVisitor() && isProxyHeader(name))
 }
 
 // isVisitor is false for a peer and for the engine itself, whose requests have their forwarding headers already.

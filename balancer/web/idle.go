@@ -47,11 +47,14 @@ func (s *shard) putIdleOrClose(up *upstream) {
 	timeout := up.idleTimeout
 	switch {
 	case up.target.Kind == balancer.KindPeer:
-		timeout, up.noReuse = peerIdleTimeout, up.noReuse || up.uses > 0 && up.sock.Readable() // readable means EOF from a stopping peer
+		timeout, up.noReuse = peerIdleTimeout, up.noReuse || (up.uses > 0 && up.sock.Readable()) // readable means EOF from a stopping peer
 	case timeout == 0:
 		timeout = defaultIdleTimeout
 	}
-	if up.noReuse || up.closed || up.dialed.Moved != nil && up.dialed.Moved() || s.retired[up.target.withoutPort()] != 0 ||
+	if up.noReuse ||
+		up.closed ||
+		(up.dialed.Moved != nil && up.dialed.Moved()) ||
+		s.retired[up.target.withoutPort()] != 0 ||
 		len(up.joinPool().conns) >= maxIdlePerTarget {
 		up.sock.Close(false)
 		return

@@ -79,7 +79,12 @@ func TestRetireClosesConnectionsToAllPortsOfAWorker(t *testing.T) {
 	first, second, admin, other := open("w", 0), open("w", 0), open("w", 81), open("other", 0)
 	s.retireWorker("shop", "w")
 	s.checkTimeouts()
-	if late := open("w", 81); !first.closed || !second.closed || !admin.closed || !late.closed || other.closed || len(s.idle) != 1 {
+	if late := open("w", 81); !first.closed ||
+		!second.closed ||
+		!admin.closed ||
+		!late.closed ||
+		other.closed ||
+		len(s.idle) != 1 {
 		t.Error("want the connections of the retired worker closed, and no others")
 	}
 }

@@ -44,7 +44,7 @@ func (e *Engine) askAboutKept(r keptRequest, neighbours []string) *consent {
 	site.Cookie, site.derived.cookieName = r.site.Cookie, r.site.derived.cookieName // only the visitor's worker may know their login
 	for tries := maxNeighbourTries; ; tries-- {
 		resp, _, err := e.askWorker(site, r.client, rewriteRequest(r.raw, "GET", []byte(path), isUnconditional))
-		if err != nil || resp.Status != 200 && resp.Status != 404 {
+		if err != nil || (resp.Status != 200 && resp.Status != 404) {
 			return nil
 		}
 		isPage := bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte("text/html")) // for a login, or for any path
@@ -70,8 +70,14 @@ func isUnconditional(name []byte) bool {
 }
 
 func isOfOneFile(f http1.Header) bool {
-	return isOfOneResponse(f) || describesBody(f) || hasDigest(f) || http1.Is(f.Name, "etag") || http1.Is(f.Name, "transfer-encoding") ||
-		http1.Is(f.Name, "content-disposition") || http1.Is(f.Name, "sourcemap") || http1.Is(f.Name, "set-cookie")
+	return isOfOneResponse(f) ||
+		describesBody(f) ||
+		hasDigest(f) ||
+		http1.Is(f.Name, "etag") ||
+		http1.Is(f.Name, "transfer-encoding") ||
+		http1.Is(f.Name, "content-disposition") ||
+		http1.Is(f.Name, "sourcemap") ||
+		http1.Is(f.Name, "set-cookie")
 }
 
 // addHeaders gives the app's headers to the response of the file server.

@@ -79,7 +79,10 @@ func TestFileOfAPreviousReleaseComesFromMemoryUntilAGuardIsLifted(t *testing.T) 
 	s.awaitKeptEntry()
 	before := s.visits.Load()
 	_, headers, body := s.ask(client, "GET", http.Header{})
-	if body != "old" || headers.Get("X-App") != "shop" || headers.Get("Cache-Control") != forever || s.visits.Load() != before {
+	if body != "old" ||
+		headers.Get("X-App") != "shop" ||
+		headers.Get("Cache-Control") != forever ||
+		s.visits.Load() != before {
 		t.Errorf("got %q with %v, and the app was asked %d times", body, headers, s.visits.Load()-before)
 	}
 	files.isDropped.Store(true)

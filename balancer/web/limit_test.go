@@ -25,7 +25,10 @@ func TestRateLimitRefillsEvenly(t *testing.T) {
 			t.Errorf("request %d: got a wait of %v and %d forgotten, want %v and none", i, wait, forgotten, c.wait)
 		}
 	}
-	if !l.Is(2, 10*s) || l.Is(3, 10*s) || l.Is(2, s) || (*RateLimit)(nil).Is(2, 10*s) {
+	if !l.Is(2, 10*s) ||
+		l.Is(3, 10*s) ||
+		l.Is(2, s) ||
+		(*RateLimit)(nil).Is(2, 10*s) {
 		t.Error("Is must compare both figures")
 	}
 	for wait, want := range map[time.Duration]string{0: "1", s: "1", s + 1: "2"} {

@@ -64,7 +64,9 @@ func (c *client) declineForwarded(reusable bool, reason string) {
 func (c *client) sendLocalReply(r *http1.Request, rt *routeResult, b []byte) {
 	reply, rules := rt.reply, c.rulesFor(rt.site)
 	resp := localResponse{status: reply.status, body: []byte(reply.text), contentType: contentTypeText, isHEAD: isHead(r), minor: r.Minor,
-		closeAfter: r.Close || r.Body != http1.NoBody && r.Size != 0 || r.Body == http1.Chunked}
+		closeAfter: r.Close ||
+			(r.Body != http1.NoBody && r.Size != 0) ||
+			r.Body == http1.Chunked}
 	if reply.status >= 400 {
 		resp.body, resp.contentType = rules.errorBody(reply.status, reply.text)
 	}

@@ -28,7 +28,7 @@ func (s *Site) ownRestrictions() restrictions {
 
 func (a restrictions) equal(b restrictions) bool {
 	return a.limit == b.limit && a.maxBody == b.maxBody && a.access == b.access &&
-		(a.auth == b.auth || b.auth != nil && a.auth.Is(b.auth.users))
+		(a.auth == b.auth || (b.auth != nil && a.auth.Is(b.auth.users)))
 }
 
 // classifyLocations assigns the same class to locations with equal restrictions. It also deduplicates their address rules, so that they can
@@ -44,7 +44,7 @@ func (s *Site) classifyLocations() {
 		if location.derived.class = slices.IndexFunc(classes, set.equal); location.derived.class < 0 {
 			location.derived.class, classes = len(classes), append(classes, set)
 		}
-		s.derived.isStatic = s.derived.isStatic || location.Rules != nil && location.Rules.IsStatic
+		s.derived.isStatic = s.derived.isStatic || (location.Rules != nil && location.Rules.IsStatic)
 	}
 	for _, loc := range append([]prefixRoute{{site: s}}, s.derived.locations...) {
 		classify(loc.site)
@@ -68,7 +68,8 @@ func (c *client) resolveLocation(r *http1.Request, rt *routeResult) {
 	if rt.site = site.findLocation(rt.path); !site.derived.hasMixedClasses {
 		return
 	}
-	l := locator{site, &c.shard.scratch.pathForms, (site.Files != nil && site.Files.HasPages() || site.derived.isStatic) && canServeFile(r)}
+	l := locator{site, &c.shard.scratch.pathForms, ((site.Files != nil && site.Files.HasPages()) || site.derived.isStatic) &&
+		canServeFile(r)}
 	rt.site = l.restrictByPath(rt.site, "", r.Path, false)
 	prefix, visible := "", r.Path // the stripped prefix, and the path that the worker sees
 	if rules := rt.site.Rules; rules != nil && rules.StripPrefix != "" {
@@ -83,7 +84,8 @@ func (c *client) resolveLocation(r *http1.Request, rt *routeResult) {
 			rt.site = l.restrictByPath(rt.site, other, visible, false)
 		}
 	}
-	if (l.servesPages || site.Files != nil && canServeFile(r)) && (prefix != "" || len(site.derived.globRoutes) > 0) {
+	if (l.servesPages || (site.Files != nil && canServeFile(r))) &&
+		(prefix != "" || len(site.derived.globRoutes) > 0) {
 		l.restrictFile(rt, prefix, visible)
 	}
 }
@@ -107,7 +109,9 @@ func (l locator) restrictFile(rt *routeResult, prefix string, name []byte) {
 		return
 	}
 	before, after := rt.site.ownRestrictions(), file.ownRestrictions()
-	rt.sources.noFiles = before.access != after.access || before.auth != after.auth || after.auth != nil && file.Rules.authConflict
+	rt.sources.noFiles = before.access != after.access ||
+		before.auth != after.auth ||
+		(after.auth != nil && file.Rules.authConflict)
 }
 
 // restrictByPath returns s plus the restrictions of every location that path may match. If withPages is set, name patterns are also matched
@@ -134,7 +138,7 @@ func (s *Site) restrictByLocation(loc *Site, p *pathForms, withPages bool) *Site
 		if isMatched && !byGlob.hasOwnGuard {
 			break
 		}
-		if p.mayMatchGlobs(byGlob.globs) || withPages && p.pageMatchesGlobs(byGlob.globs) {
+		if p.mayMatchGlobs(byGlob.globs) || (withPages && p.pageMatchesGlobs(byGlob.globs)) {
 			s = s.mergeRestrictions(byGlob.site)
 			isMatched = isMatched || p.alwaysMatchesGlobs(byGlob.globs)
 		}

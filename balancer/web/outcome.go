@@ -30,7 +30,11 @@ func (x *exchange) reportAndMaybeRetry(up *upstream, resp *http1.Response) bool 
 	default:
 		x.reportOutcome(balancer.Succeeded)
 	}
-	if resp.Status < 500 || !x.claimed || !x.claim.HideFailure || x.progress.interims > 0 || x.tries+1 >= maxTries {
+	if resp.Status < 500 ||
+		!x.claimed ||
+		!x.claim.HideFailure ||
+		x.progress.interims > 0 ||
+		x.tries+1 >= maxTries {
 		return false
 	}
 	c := x.client

@@ -27,7 +27,9 @@ func (x *exchange) replaceOwnAddress(resp *http1.Response, port int) {
 			continue
 		}
 		site := x.findSiteAddress()
-		if site == "" && len(path) > 1 && (path[1] == '/' || path[1] == '\\') {
+		if site == "" &&
+			len(path) > 1 &&
+			(path[1] == '/' || path[1] == '\\') {
 			site = "/." // or a browser would take the path for a host
 		}
 		resp.Headers[i].Value = slices.Concat(f.Value[:start], []byte(site+path))
@@ -46,7 +48,10 @@ func cutOwnAddress(target string, port int) (path string, isOwn bool) {
 	host := authority.Hostname()
 	addr, _ := netip.ParseAddr(host)
 	machine, _ := os.Hostname() // Next.js names itself by HOSTNAME
-	isOwn = addr.IsLoopback() || addr.IsUnspecified() || strings.EqualFold(host, "localhost") || host == machine && authority.Port() != ""
+	isOwn = addr.IsLoopback() ||
+		addr.IsUnspecified() ||
+		strings.EqualFold(host, "localhost") ||
+		(host == machine && authority.Port() != "")
 	return "/" + strings.TrimPrefix(rest[end:], "/"), isOwn
 }
 

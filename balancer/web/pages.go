@@ -58,7 +58,10 @@ func (x *exchange) servePageOrDispatch() {
 		x.notePageChange(pages, ticket)
 	}
 	// A canary's visitor may belong to another server's release.
-	if !x.info.readOnly || x.info.isStream || x.info.sticky.canary != nil || !ticket.IsValid() {
+	if !x.info.readOnly ||
+		x.info.isStream ||
+		x.info.sticky.canary != nil ||
+		!ticket.IsValid() {
 		x.dispatch()
 		return
 	}
@@ -108,7 +111,10 @@ func (x *exchange) resumeLookup() func(mayWaitAgain bool) {
 func isPersonal(r *http1.Request) bool {
 	return slices.ContainsFunc(r.Headers, func(f http1.Header) bool {
 		isDraft := http1.Is(f.Name, "cookie") && bytes.Contains(f.Value, []byte("__prerender_bypass"))
-		return isDraft || http1.Is(f.Name, "authorization") || http1.Is(f.Name, "client-cert") || http1.Is(f.Name, "x-prerender-revalidate")
+		return isDraft ||
+			http1.Is(f.Name, "authorization") ||
+			http1.Is(f.Name, "client-cert") ||
+			http1.Is(f.Name, "x-prerender-revalidate")
 	})
 }
 
@@ -138,7 +144,7 @@ func (x *exchange) servePage(pages *cache.Pages, r *http1.Request) bool {
 	if x.page.waitsUntil == 0 {
 		x.page.waitsUntil = s.now() + cache.MaxWait
 	}
-	if s.now() >= x.page.waitsUntil || !found.IsKnown && pages.IsDynamic(r.Path) {
+	if s.now() >= x.page.waitsUntil || (!found.IsKnown && pages.IsDynamic(r.Path)) {
 		return false
 	}
 	var isWaiting bool

@@ -149,7 +149,7 @@ func testPageComesFromMemory(t *testing.T, at topology) {
 		s := newPageSite(t, at, &Site{Cache: c.obeys}, sendHeaders(append(c.headers, `Etag: "1"`, "Connection: x-hop", "X-Hop: 1")...))
 		first := s.visit("GET", "/a?b")
 		second := s.expectHit(" #1", "/a?b", "Cookie: member=1")
-		if age := second.header.Get("Age"); !strings.HasPrefix(age, c.age) || c.age == "" && age != "" {
+		if age := second.header.Get("Age"); !strings.HasPrefix(age, c.age) || (c.age == "" && age != "") {
 			t.Errorf("%q: the age is %q", c.headers, age)
 		}
 		if second.header.Get("X-Hop") != "" {

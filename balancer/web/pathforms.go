@@ -74,7 +74,12 @@ func (p *pathForms) parseSegments() {
 }
 
 // isNameTerminator reports whether some programs ignore what follows c in a segment.
-func isNameTerminator(c byte) bool { return c == ';' || c == 0 || c == '?' || c == '#' }
+func isNameTerminator(c byte) bool {
+	return c == ';' ||
+		c == 0 ||
+		c == '?' ||
+		c == '#'
+}
 
 // trimSpace removes the whitespace that Python, Java and JavaScript strip from a path, in Latin-1 and in UTF-8.
 func trimSpace(b []byte) []byte {
@@ -82,7 +87,11 @@ func trimSpace(b []byte) []byte {
 		b = b[1:]
 	}
 	// 0x85 and 0xa0 are NEL and no-break space; 0xc2 is their UTF-8 lead byte.
-	for n := len(b) - 1; n >= 0 && (b[n] <= ' ' || b[n] == 0x85 || b[n] == 0xa0 || b[n] == 0xc2); n-- {
+	for n := len(b) - 1; n >= 0 &&
+		(b[n] <= ' ' ||
+			b[n] == 0x85 ||
+			b[n] == 0xa0 ||
+			b[n] == 0xc2); n-- {
 		b = b[:n]
 	}
 	return b
@@ -113,7 +122,7 @@ func (prefix pathPrefix) toLoose() pathPrefix {
 
 // mayMatch reports whether some interpretation of the path matches location.
 func (p *pathForms) mayMatch(location prefixRoute) bool {
-	return location.loose.matchesPath(p.loose) || p.maySkip && location.loose.occursIn(p.loose) ||
+	return location.loose.matchesPath(p.loose) || (p.maySkip && location.loose.occursIn(p.loose)) ||
 		location.matchesPath(p.pages[0]) || location.matchesPath(p.pages[1])
 }
 
@@ -125,7 +134,9 @@ func (p pathPrefix) occursIn(path []byte) bool {
 			break
 		}
 		switch n := 1 + len(segment); {
-		case len(wanted) >= n && wanted[1:n] == string(segment) && (len(wanted) == n || wanted[n] == '/'):
+		case len(wanted) >= n &&
+			wanted[1:n] == string(segment) &&
+			(len(wanted) == n || wanted[n] == '/'):
 			wanted = wanted[n:]
 		case p.kind == '*' && len(wanted) < n && wanted[1:] == string(segment[:len(wanted)-1]):
 			wanted = ""
@@ -136,7 +147,7 @@ func (p pathPrefix) occursIn(path []byte) bool {
 
 // alwaysMatches reports whether every interpretation of the path matches prefix.
 func (p *pathForms) alwaysMatches(prefix pathPrefix) bool {
-	return prefix == pathPrefix{} || !p.hasDotDot && prefix.matchesPath(p.literal)
+	return prefix == pathPrefix{} || (!p.hasDotDot && prefix.matchesPath(p.literal))
 }
 
 func (p *pathForms) mayMatchGlobs(g globs) bool {
@@ -144,7 +155,10 @@ func (p *pathForms) mayMatchGlobs(g globs) bool {
 }
 
 func (p *pathForms) alwaysMatchesGlobs(g globs) bool {
-	return !p.maySkip && g.matchesPath(p.loose) && g.matchesPath(p.decoded) && g.matchesPath(p.literal)
+	return !p.maySkip &&
+		g.matchesPath(p.loose) &&
+		g.matchesPath(p.decoded) &&
+		g.matchesPath(p.literal)
 }
 
 func (p *pathForms) pageMatchesGlobs(g globs) bool {

@@ -28,7 +28,9 @@ func (p pathPrefix) matchesPath(path []byte) bool {
 	if len(path) < n || string(path[:n]) != p.text {
 		return false
 	}
-	return len(path) == n || p.kind == '*' || p.kind == 0 && path[n] == '/'
+	return len(path) == n ||
+		p.kind == '*' ||
+		(p.kind == 0 && path[n] == '/')
 }
 
 // compare orders the more specific prefix first: longer text, then "=/api" before "/api" before "/api*".
@@ -50,7 +52,12 @@ func EnclosingPrefix(pattern string, candidates []string) (best string) {
 // coversPrefix reports whether p matches every path that other matches.
 func (p pathPrefix) coversPrefix(other pathPrefix) bool {
 	rest, ok := strings.CutPrefix(other.text, p.text)
-	return ok && (p.kind == '*' || p == other || p.kind == 0 && (rest != "" && rest[0] == '/' || rest == "" && other.kind == '='))
+	return ok &&
+		(p.kind == '*' ||
+			p == other ||
+			(p.kind == 0 &&
+				((rest != "" && rest[0] == '/') ||
+					(rest == "" && other.kind == '='))))
 }
 
 // globs match file and directory names at any depth, as in "*.php .git*". Only a leading or trailing star is a wildcard.
@@ -71,7 +78,8 @@ func (g globs) matchesPath(path []byte) bool {
 			continue
 		}
 		for _, pattern := range g {
-			if matchGlob(pattern, segment) && (pattern[0] != '.' || pattern == ".well-known" || string(segment) != ".well-known") {
+			if matchGlob(pattern, segment) &&
+				(pattern[0] != '.' || pattern == ".well-known" || string(segment) != ".well-known") {
 				return true
 			}
 		}
@@ -88,7 +96,8 @@ func matchGlob(lowerGlob string, name []byte) bool {
 		lowerGlob = lowerGlob[:len(lowerGlob)-1]
 	}
 	last := len(name) - len(lowerGlob)
-	if last < 0 || !leadingStar && !trailingStar && last > 0 {
+	if last < 0 ||
+		(!leadingStar && !trailingStar && last > 0) {
 		return false
 	}
 	switch {

@@ -53,7 +53,7 @@ func (c *client) checkPolicy(r *http1.Request, rt *routeResult) (refusal *http1.
 	if s.AcquireConn != nil && c.conn.App == "" && !c.acquireSite(s) {
 		return &http1.StatusError{Status: 503, Reason: textConnLimit}
 	}
-	if s.ClientCAs == "" && s.Protocol != TLS || c.conn.App != "" {
+	if (s.ClientCAs == "" && s.Protocol != TLS) || c.conn.App != "" {
 		return nil
 	}
 	// A TLS connection opened for another host may have skipped the checks that this site requires, hence the 421.
@@ -110,7 +110,10 @@ func releaseSites(sites []countedSite) {
 }
 
 func (x *exchange) reportStatus() {
-	if x.site.OnResponse != nil && x.up != nil && x.up.target.Kind == balancer.KindWorker && x.rec.status != statusClientGone {
+	if x.site.OnResponse != nil &&
+		x.up != nil &&
+		x.up.target.Kind == balancer.KindWorker &&
+		x.rec.status != statusClientGone {
 		x.site.OnResponse(x.up.target.ID, x.rec.status)
 	}
 }

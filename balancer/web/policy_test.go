@@ -118,7 +118,8 @@ func testLimit(t *testing.T, at topology) {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
-		if resp.StatusCode != want || want == 429 && (resp.Header.Get("Retry-After") == "" || resp.Close) {
+		if resp.StatusCode != want ||
+			(want == 429 && (resp.Header.Get("Retry-After") == "" || resp.Close)) {
 			t.Errorf("request %d: %s %v", i+1, resp.Status, resp.Header)
 		}
 	}
@@ -256,7 +257,10 @@ func testMaintenance(t *testing.T, at topology) {
 	s := at.siteWith(t, Policy{Stopped: true, DownPage: func() []byte { return []byte("<h1>/down.html</h1>") }})
 	s.worker("w", hello)
 	resp, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\n"+shopEnd))
-	if resp.StatusCode != 503 || body != "<h1>/down.html</h1>" || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") || resp.Header.Get("Retry-After") == "" {
+	if resp.StatusCode != 503 ||
+		body != "<h1>/down.html</h1>" ||
+		!strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") ||
+		resp.Header.Get("Retry-After") == "" {
 		t.Errorf("%s %v %s", resp.Status, resp.Header, body)
 	}
 }
@@ -283,7 +287,7 @@ func testClientCertificates(t *testing.T, at topology) {
 	} {
 		s.arrival.Store(&c.arrival)
 		resp, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\nClient-Cert: :forged:\r\n"+shopEnd))
-		if resp.StatusCode != c.want || c.want == 200 && body != "[:YW5u:]" {
+		if resp.StatusCode != c.want || (c.want == 200 && body != "[:YW5u:]") {
 			t.Errorf("%s: %s %s", c.name, resp.Status, body)
 		}
 	}

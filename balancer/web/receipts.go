@@ -61,7 +61,10 @@ func (x *exchange) appendQueueInfo(b []byte) []byte {
 
 // sendReceipts issues the receipts that are due when a request gets its upstream connection. It returns false if the exchange has ended.
 func (x *exchange) sendReceipts(up *upstream) bool {
-	if x.claimed && x.claim.WantsReceipt && x.claim.Target.Kind == balancer.KindWorker && !up.dialed.ReadsClientHeader {
+	if x.claimed &&
+		x.claim.WantsReceipt &&
+		x.claim.Target.Kind == balancer.KindWorker &&
+		!up.dialed.ReadsClientHeader {
 		x.claim.WantsReceipt = false // the worker does not read headerClient, so it cannot send receipts
 		x.claim.RecordReceipt(time.Now(), false)
 	}
@@ -69,7 +72,9 @@ func (x *exchange) sendReceipts(up *upstream) bool {
 	if x.attempt.HasWaited() {
 		value = receiptWaited
 	}
-	if !queue.mayReturn || queue.receiptSent || !queue.wantsReceipt && value != receiptWaited {
+	if !queue.mayReturn ||
+		queue.receiptSent ||
+		(!queue.wantsReceipt && value != receiptWaited) {
 		return true
 	}
 	queue.receiptSent = true
@@ -83,7 +88,8 @@ func (x *exchange) sendReceipts(up *upstream) bool {
 // handleReceipt passes a receipt to the balancer; any 1xx from a worker counts as one. It reports whether resp was only a receipt.
 func (x *exchange) handleReceipt(up *upstream, resp *http1.Response) bool {
 	value := getHeader(&resp.Message, headerReceipt)
-	if x.claimed && (value != nil || x.claim.WantsReceipt && up.target.Kind == balancer.KindWorker) {
+	if x.claimed &&
+		(value != nil || (x.claim.WantsReceipt && up.target.Kind == balancer.KindWorker)) {
 		x.claim.RecordReceipt(time.Now(), string(value) == receiptWaited)
 	}
 	return value != nil

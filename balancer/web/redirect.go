@@ -94,7 +94,8 @@ func (rule *Redirect) buildLocation(r *http1.Request, path []byte, n int) string
 	url := rule.To
 	if before, after, ok := strings.Cut(url, "/*"); ok && rule.Below {
 		rest, _ := pathRemainder(r.Path, path, n, nil)
-		if _, name, ok := strings.Cut(before, "://"); len(rest) == 0 && (before == "" || ok && !strings.Contains(name, "/")) { // no path
+		if _, name, ok := strings.Cut(before, "://"); len(rest) == 0 &&
+			(before == "" || (ok && !strings.Contains(name, "/"))) { // no path
 			rest = []byte{'/'}
 		}
 		url = before + string(rest) + after
@@ -113,14 +114,20 @@ func (rule *Redirect) buildLocation(r *http1.Request, path []byte, n int) string
 func pathRemainder(raw, path []byte, n int, b []byte) (rest []byte, verbatim bool) {
 	if len(raw) >= n && bytes.Equal(raw[:n], path[:n]) {
 		rest = raw[n:]
-		isHost := len(rest) > 1 && rest[0] == '/' && (rest[1] == '/' || rest[1] == '\\')
+		isHost := len(rest) > 1 &&
+			rest[0] == '/' &&
+			(rest[1] == '/' || rest[1] == '\\')
 		if !isHost &&
-			(bytes.Equal(rest, path[n:]) || len(rest) > 0 && rest[0] == '/' && bytes.Equal(http1.NormalizePath(rest, nil), path[n:])) {
+			(bytes.Equal(rest, path[n:]) ||
+				(len(rest) > 0 && rest[0] == '/' && bytes.Equal(http1.NormalizePath(rest, nil), path[n:]))) {
 			return rest, true
 		}
 	}
 	for _, c := range path[n:] {
-		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("/-._~!$&'()*+,;=:@", c) >= 0 {
+		if (c >= 'a' && c <= 'z') ||
+			(c >= 'A' && c <= 'Z') ||
+			(c >= '0' && c <= '9') ||
+			strings.IndexByte("/-._~!$&'()*+,;=:@", c) >= 0 {
 			b = append(b, c)
 		} else {
 			b = append(b, '%', "0123456789ABCDEF"[c>>4], "0123456789ABCDEF"[c&15])

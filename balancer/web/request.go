@@ -56,7 +56,8 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 		x.rec.label.set(r, rt.id)
 	}
 	grpc := x.hasGRPCWorkers()
-	x.info.trailers = r.AcceptsTrailers || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
+	x.info.trailers = r.AcceptsTrailers ||
+		(grpc && (fromPeer || c.isStream())) // not every gRPC client sends TE
 	if rt.site.Cookie {
 		x.info.sticky = c.stickinessOf(r, rt)
 	}
@@ -76,7 +77,10 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 			x.rec.line = rt.startLogLine(x.rec.line[:0], r)
 		}
 	}
-	if rt.site.CompressesPages && x.info.encoding.gzip && rt.hashedKey == nil && rt.file == Absent {
+	if rt.site.CompressesPages &&
+		x.info.encoding.gzip &&
+		rt.hashedKey == nil &&
+		rt.file == Absent {
 		x.info.encoding.withheld = parseEncodings(getHeader(&r.Message, "accept-encoding"))
 		r.Headers = slices.DeleteFunc(r.Headers, func(f http1.Header) bool { return http1.Is(f.Name, "accept-encoding") })
 	}

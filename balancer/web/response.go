@@ -92,7 +92,8 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 		return false
 	}
 	// Many HTTP/1.1 clients mistake 103 Early Hints for the final response, and browsers use them only with HTTP/2 (RFC 8297, 3).
-	if x.info.minor == 0 || resp.Status == 103 && !x.client.isStream() && x.client.conn.Peer == "" {
+	if x.info.minor == 0 ||
+		(resp.Status == 103 && !x.client.isStream() && x.client.conn.Peer == "") {
 		return true
 	}
 	if x.client.sock.Write(resp.Append(x.client.shard.writeBuf[:0], x.info.minor, false, noExtraHeaders)) != nil {
@@ -166,7 +167,9 @@ func (x *exchange) rewriteResponse(up *upstream, resp *http1.Response, b []byte)
 		visit.markResponse(up, resp)
 	}
 	x.info.sticky.setCookie(resp, x.site.derived.cookieName, cookie)
-	isTextFile := isFile && !x.info.sources.sparesCPU && (resp.Status == 304 && x.info.encoding.weakTags || isCompressible(resp))
+	isTextFile := isFile &&
+		!x.info.sources.sparesCPU &&
+		((resp.Status == 304 && x.info.encoding.weakTags) || isCompressible(resp))
 	if (x.site.Compress || isTextFile) && x.client.conn.Peer == "" {
 		x.maybeCompress(resp)
 	}
@@ -194,7 +197,10 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 	if wrapper != nil { // the length may change
 		out = framingFor(http1.Chunked, x.info.minor)
 	}
-	x.info.closeAfter = x.info.closeAfter || out == http1.UntilClose || !x.req.done || s.engine.draining.Load()
+	x.info.closeAfter = x.info.closeAfter ||
+		out == http1.UntilClose ||
+		!x.req.done ||
+		s.engine.draining.Load()
 	up.uses++
 	up.setKeepAliveHint(resp.IdleSeconds)
 	x.rec.status, x.rec.respondedAt = resp.Status, s.now()
@@ -246,7 +252,10 @@ func framingFor(in http1.Framing, httpMinor byte) http1.Framing {
 
 // sendHeaders sends the response headers and the start of the body. A small response is buffered until it is complete.
 func (x *exchange) sendHeaders(resp *http1.Response, header, data, rest []byte) bool {
-	if resp.Body == http1.FixedLength && resp.Size <= maxSmallBody && !x.resp.done && x.client.conn.Peer == "" {
+	if resp.Body == http1.FixedLength &&
+		resp.Size <= maxSmallBody &&
+		!x.resp.done &&
+		x.client.conn.Peer == "" {
 		x.state = stateBuffering
 		x.progress.buffered = append(append(make([]byte, 0, len(header)+int(resp.Size)), header...), data...)
 		return true

@@ -65,7 +65,10 @@ func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.
 	switch {
 	case rt.site.Stopped:
 		return rt, c.shard.refuseUnavailable(rt.site, "this site is stopped")
-	case rt.site.MaxBody > 0 && r.Body == http1.FixedLength && r.Size > rt.site.MaxBody && c.conn.Peer == "":
+	case rt.site.MaxBody > 0 &&
+		r.Body == http1.FixedLength &&
+		r.Size > rt.site.MaxBody &&
+		c.conn.Peer == "":
 		return rt, refuseTooLarge()
 	}
 	if rules := c.rulesFor(rt.site); rules != nil && rules.StripPrefix != "" {
@@ -92,7 +95,10 @@ func (c *client) findFile(r *http1.Request, rt *routeResult) {
 	}
 	rt.sources.mayBeKept = rt.file == MaybeAsset
 	isOfApp := rt.file == Absent || rt.sources.mayBeKept
-	if isOfApp && rt.usesStore && rt.sources.fileOnly == nil && !rt.sources.noFiles {
+	if isOfApp &&
+		rt.usesStore &&
+		rt.sources.fileOnly == nil &&
+		!rt.sources.noFiles {
 		c.findHashed(r, rt)
 	}
 }
@@ -141,7 +147,11 @@ func (c *client) findSite(r *http1.Request, rt *routeResult) *http1.StatusError 
 func isChallenge(path []byte) bool {
 	token, ok := bytes.CutPrefix(path, []byte("/.well-known/acme-challenge/"))
 	return ok && len(token) > 0 && !bytes.ContainsFunc(token, func(c rune) bool {
-		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_')
+		return !((c >= 'a' && c <= 'z') ||
+			(c >= 'A' && c <= 'Z') ||
+			(c >= '0' && c <= '9') ||
+			c == '-' ||
+			c == '_')
 	})
 }
 

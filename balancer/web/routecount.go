@@ -30,8 +30,11 @@ func (l *requestLabel) id() []byte { return l.text[l.idAt:] }
 // client is connected to counts it instead, because the worker's node sees only a cancellation.
 func (x *exchange) countRoute(table *stats.RouteTable) {
 	rec, l, target := &x.rec, &x.rec.label, x.claim.Target
-	noResponse := rec.sentAt == 0 || rec.status == statusClientGone || rec.status == 504 && rec.cause != ""
-	if noResponse && x.client.conn.Peer != "" || !noResponse && target.Kind == balancer.KindPeer {
+	noResponse := rec.sentAt == 0 ||
+		rec.status == statusClientGone ||
+		(rec.status == 504 && rec.cause != "")
+	if (noResponse && x.client.conn.Peer != "") ||
+		(!noResponse && target.Kind == balancer.KindPeer) {
 		return
 	}
 	r := stats.Request{Method: l.text[:l.pathAt], Path: l.text[l.pathAt:l.idAt], ID: l.id(), Status: rec.status, Cause: rec.cause,

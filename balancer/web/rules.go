@@ -218,7 +218,9 @@ func (c *client) appendRequest(b []byte, r *http1.Request, rt *routeResult) []by
 		r.Host = edits.host
 	}
 	return r.Append(b, func(name []byte) bool {
-		return c.shouldDropHeader(name) || edits.shouldRemove(name) || rules.StripPrefix != "" && http1.Is(name, "x-forwarded-prefix")
+		return c.shouldDropHeader(name) ||
+			edits.shouldRemove(name) ||
+			(rules.StripPrefix != "" && http1.Is(name, "x-forwarded-prefix"))
 	}, func(b []byte) []byte {
 		from := len(b)
 		b = c.appendForwarded(b, &rt.origin)
@@ -243,7 +245,10 @@ func (c *client) findRedirect(r *http1.Request, rt *routeResult) *localReply {
 		return nil
 	}
 	url := rule.buildLocation(r, rt.path, n)
-	if url[0] == '/' && rt.site.Secure && !rt.secure && c.conn.App == "" {
+	if url[0] == '/' &&
+		rt.site.Secure &&
+		!rt.secure &&
+		c.conn.App == "" {
 		url = c.shard.httpsOrigin(r) + url
 	}
 	return &localReply{status: rule.Code, location: url}
@@ -261,7 +266,11 @@ func (c *client) checkAccess(r *http1.Request, rt *routeResult) {
 		c.checkPassword(rules.Auth, r, rt)
 	}
 	// ACME validation comes from any address and has no password, so let it read the challenge file that certbot wrote.
-	if rt.reply != nil && rt.site.Files != nil && rules.StripPrefix == "" && canServeFile(r) && isChallenge(r.Path) {
+	if rt.reply != nil &&
+		rt.site.Files != nil &&
+		rules.StripPrefix == "" &&
+		canServeFile(r) &&
+		isChallenge(r.Path) {
 		rt.sources.fileOnly, rt.reply = &http1.StatusError{Status: rt.reply.status, Reason: rt.reply.text}, nil
 	}
 }
@@ -316,7 +325,9 @@ func (x *exchange) restorePrefix(resp *http1.Response) {
 			}
 		}
 		page, _, _ := bytes.Cut(path, []byte{'?'})
-		if (len(path) == 0 || path[0] == '/') && !bytes.HasPrefix(path, []byte("//")) && !(pathPrefix{text: prefix}).matchesPath(page) {
+		if (len(path) == 0 || path[0] == '/') &&
+			!bytes.HasPrefix(path, []byte("//")) &&
+			!(pathPrefix{text: prefix}).matchesPath(page) {
 			resp.Headers[i].Value = slices.Concat(site, []byte(prefix), path)
 		}
 	}
@@ -341,7 +352,7 @@ func (r *Rules) applyToResponse(up *upstream, resp *http1.Response, b []byte) []
 }
 
 func replaceBody(up *upstream, resp *http1.Response, b []byte, page *Page) []byte {
-	complete := resp.Body == http1.NoBody || resp.Body == http1.FixedLength && resp.Size == int64(len(b))
+	complete := resp.Body == http1.NoBody || (resp.Body == http1.FixedLength && resp.Size == int64(len(b)))
 	up.noReuse = up.noReuse || !complete // the rest of the original body is never read
 	kept := resp.Headers[:0]
 	for _, f := range resp.Headers {

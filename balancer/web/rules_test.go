@@ -104,7 +104,8 @@ func testRules(t *testing.T, at topology) {
 			if to := resp.Header.Get("Location"); to != "" {
 				got = to
 			}
-			if got = fmt.Sprint(resp.StatusCode, " ", got); !strings.HasPrefix(got, c.want) || resp.StatusCode < 400 && resp.StatusCode != 200 && got != c.want {
+			if got = fmt.Sprint(resp.StatusCode, " ", got); !strings.HasPrefix(got, c.want) ||
+				(resp.StatusCode < 400 && resp.StatusCode != 200 && got != c.want) {
 				t.Errorf("%q, want %q", got, c.want)
 			}
 			h := resp.Header
@@ -112,7 +113,10 @@ func testRules(t *testing.T, at topology) {
 			if resp.StatusCode != 200 {
 				links = links[1:]
 			}
-			if !slices.Equal(h["X-Frame-Options"], []string{"DENY"}) || h["X-Powered-By"] != nil || !slices.Equal(h["Link"], links) || (h.Get("WWW-Authenticate") == `Basic realm="shop/staff", charset="UTF-8"`) != (resp.StatusCode == 401) {
+			if !slices.Equal(h["X-Frame-Options"], []string{"DENY"}) ||
+				h["X-Powered-By"] != nil ||
+				!slices.Equal(h["Link"], links) ||
+				(h.Get("WWW-Authenticate") == `Basic realm="shop/staff", charset="UTF-8"`) != (resp.StatusCode == 401) {
 				t.Errorf("%v", h)
 			}
 		})

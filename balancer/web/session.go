@@ -33,7 +33,10 @@ type session struct {
 const maxUnsent = 256 << 10
 
 func (c *client) isHTTP2Preface(header []byte) bool {
-	return c.served == 0 && c.session == nil && c.conn.Peer == "" && string(header) == http2.Preface[:len("PRI * HTTP/2.0\r\n\r\n")]
+	return c.served == 0 &&
+		c.session == nil &&
+		c.conn.Peer == "" &&
+		string(header) == http2.Preface[:len("PRI * HTTP/2.0\r\n\r\n")]
 }
 
 func (c *client) startSession(received []byte) {
@@ -154,7 +157,10 @@ func (c *client) responseBuffer() []byte {
 	if stream, ok := c.sock.(*http2.Stream); ok && c.exch.state == stateStreaming && c.exch.resp.compressor == nil {
 		return c.shard.largeBuffer(stream.SendWindow())
 	}
-	if x := c.exch; !c.isStream() && x.state == stateStreaming && x.resp.compressor == nil && x.isFromNode() {
+	if x := c.exch; !c.isStream() &&
+		x.state == stateStreaming &&
+		x.resp.compressor == nil &&
+		x.isFromNode() {
 		return c.shard.largeBuffer(relay.LargeSize)
 	}
 	return c.shard.readBuf

@@ -31,7 +31,10 @@ func (s *shard) closeStreams(peer balancer.Target, match func(*exchange) bool) {
 	}
 	s.forEachClient(func(c *client) {
 		x := c.exch
-		if x != nil && x.up != nil && x.up.target.Target == peer && match(x) {
+		if x != nil &&
+			x.up != nil &&
+			x.up.target.Target == peer &&
+			match(x) {
 			x.up.sock.Close(true) // handleUpstreamLoss repeats the request if it may
 		}
 	})
@@ -41,5 +44,8 @@ func (s *shard) closeStreams(peer balancer.Target, match func(*exchange) bool) {
 // and a second copy would end the session.
 func (x *exchange) canMove() bool {
 	hasSession := x.info.session.owner != "" || x.info.session.isPolling
-	return x.isUnanswered() && x.mayReplay(x.up) && !hasSession && x.site.Picker.HasOtherTarget(x.up.target.ID)
+	return x.isUnanswered() &&
+		x.mayReplay(x.up) &&
+		!hasSession &&
+		x.site.Picker.HasOtherTarget(x.up.target.ID)
 }

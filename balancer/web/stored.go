@@ -48,7 +48,10 @@ func parseRange(value []byte, size int) (first, end int, ok bool) {
 	spec, isBytes := bytes.CutPrefix(value, []byte("bytes="))
 	from, to, hasDash := bytes.Cut(spec, []byte{'-'})
 	start, err := strconv.ParseUint(string(from), 10, 31)
-	if !isBytes || !hasDash || err != nil || int(start) >= size {
+	if !isBytes ||
+		!hasDash ||
+		err != nil ||
+		int(start) >= size {
 		return 0, 0, false
 	}
 	if len(to) == 0 {
@@ -103,7 +106,10 @@ func describesBody(f http1.Header) bool {
 // serveStored reports whether it has taken the request. The exchange may have ended then.
 func (x *exchange) serveStored(e *cache.Entry, r *http1.Request) bool {
 	c, rules, q := x.client, x.info.rules, readStoredRequest(r)
-	if e.IsPass() || q.isUnusual || !x.req.done || x.info.isHEAD && q.ranges != nil {
+	if e.IsPass() ||
+		q.isUnusual ||
+		!x.req.done ||
+		(x.info.isHEAD && q.ranges != nil) {
 		return false
 	}
 	q.encodings |= x.info.encoding.withheld

@@ -48,12 +48,18 @@ func isWebSocket(upgrade []byte) bool { return http1.Is(upgrade, "websocket") }
 // isPinned reports whether the client would come back to the same worker, or lose its session. A client of Engine.IO starts a new one.
 func (x *exchange) isPinned() bool {
 	session := &x.info.session
-	return x.site.Cookie || session.byAddress || session.mcpID != "" || session.owner != "" && !session.isEngineIO
+	return x.site.Cookie ||
+		session.byAddress ||
+		session.mcpID != "" ||
+		(session.owner != "" && !session.isEngineIO)
 }
 
 // watchEvents follows the response if it is an event stream. It must be called once x.resp is set up, and before any of the body.
 func (x *exchange) watchEvents(resp *http1.Response) {
-	if resp.Status != 200 || x.resp.in == http1.FixedLength || x.resp.done || !x.claimed ||
+	if resp.Status != 200 ||
+		x.resp.in == http1.FixedLength ||
+		x.resp.done ||
+		!x.claimed ||
 		!bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte(eventStreamType)) {
 		return
 	}
@@ -115,7 +121,10 @@ func (x *exchange) forwardEvents(b []byte) bool {
 
 // pinNewSession keeps an event stream in place whose first event has begun a session of MCP.
 func (x *exchange) pinNewSession() {
-	if x.events != nil && x.events.record != nil && x.resp.wrapper != nil && x.resp.wrapper.hasFoundID {
+	if x.events != nil &&
+		x.events.record != nil &&
+		x.resp.wrapper != nil &&
+		x.resp.wrapper.hasFoundID {
 		x.events.record.Pin()
 	}
 }
@@ -123,12 +132,15 @@ func (x *exchange) pinNewSession() {
 // tryEndEvents ends an event stream that should end, if it is between two events or overdue. It reports whether the exchange goes on.
 func (x *exchange) tryEndEvents() bool {
 	endBy := x.events.endBy
-	if endBy.IsZero() || !x.resp.events.isBetweenEvents() && time.Now().Before(endBy) {
+	if endBy.IsZero() || (!x.resp.events.isBetweenEvents() && time.Now().Before(endBy)) {
 		return true
 	}
 	// Firefox gives a page the response only with its first byte. Without one, the request would fail, which the client of MCP does not
 	// retry.
-	if x.resp.sent == 0 && x.resp.events != nil && x.resp.out == http1.Chunked && !x.sendToClient([]byte(commentChunk), nil) {
+	if x.resp.sent == 0 &&
+		x.resp.events != nil &&
+		x.resp.out == http1.Chunked &&
+		!x.sendToClient([]byte(commentChunk), nil) {
 		return false
 	}
 	x.cutResponse()
@@ -165,7 +177,7 @@ func (s *eventScanner) scan(b []byte) {
 		s.isAfterCR = c == '\r'
 		switch {
 		case !isEnd:
-			s.inEvent, s.inLine = s.inEvent || !s.inLine && c != ':', true // a comment, as for a heartbeat, begins no event
+			s.inEvent, s.inLine = s.inEvent || (!s.inLine && c != ':'), true // a comment, as for a heartbeat, begins no event
 			next := bytes.IndexAny(b, "\r\n")
 			if next < 0 {
 				return
@@ -180,4 +192,4 @@ func (s *eventScanner) scan(b []byte) {
 	}
 }
 
-func (s *eventScanner) isBetweenEvents() bool { return s == nil || !s.inEvent && !s.inLine }
+func (s *eventScanner) isBetweenEvents() bool { return s == nil || (!s.inEvent && !s.inLine) }

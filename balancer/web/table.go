@@ -214,7 +214,7 @@ func matchPrefix(list []prefixRoute, path []byte) *Site {
 // normalizeHost appends host to b in lower case, without port or trailing dot, up to cap(b).
 func normalizeHost(b, host []byte) []byte {
 	for i, c := range host {
-		if c == ':' && host[0] != '[' || len(b) == cap(b) {
+		if (c == ':' && host[0] != '[') || len(b) == cap(b) {
 			break
 		}
 		if c >= 'A' && c <= 'Z' {

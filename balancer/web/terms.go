@@ -70,7 +70,8 @@ func parseSeconds(text string) (d time.Duration, isValid bool) {
 
 // findTerms is false for a response that must not be stored. mark is the value of headerCache, or nil.
 func findTerms(resp *http1.Response, mark []byte, obeysHeaders bool) (terms cache.Terms, isStorable bool) {
-	if mark == nil && !(obeysHeaders && hasHeader(resp, "cache-control")) || !isWholePage(resp) {
+	if (mark == nil && !(obeysHeaders && hasHeader(resp, "cache-control"))) ||
+		!isWholePage(resp) {
 		return terms, false
 	}
 	directives := parseCacheControl(resp.Headers, "cache-control")
@@ -101,7 +102,9 @@ func hasHeader(resp *http1.Response, name string) bool { return getHeader(&resp.
 
 // isWholePage selects the responses that have a known end, and nothing for only one visitor.
 func isWholePage(resp *http1.Response) bool {
-	if resp.Status != 200 || resp.Body == http1.UntilClose || resp.Body == http1.FixedLength && resp.Size > cache.MaxBody {
+	if resp.Status != 200 ||
+		resp.Body == http1.UntilClose ||
+		(resp.Body == http1.FixedLength && resp.Size > cache.MaxBody) {
 		return false
 	}
 	encodings := listItems(resp.Headers, "content-encoding")
@@ -141,7 +144,10 @@ func parseMark(mark string) (terms cache.Terms, isValid bool) {
 func readSharedTerms(resp *http1.Response, directives cacheControl) (terms cache.Terms, isStorable bool) {
 	lifetime, hasLifetime := parseSeconds(directives["s-maxage"])
 	// Next.js sends s-maxage with every prerendered page, also behind a login.
-	if !hasLifetime || directives.has("no-cache") || hasHeader(resp, "x-nextjs-cache") || hasHeader(resp, "x-nextjs-prerender") {
+	if !hasLifetime ||
+		directives.has("no-cache") ||
+		hasHeader(resp, "x-nextjs-cache") ||
+		hasHeader(resp, "x-nextjs-prerender") {
 		return terms, false
 	}
 	// What an app forbids a CDN, it hardly allows here (RFC 9213).

@@ -160,7 +160,10 @@ func TestAbandonedRequestGivesEverythingBack(t *testing.T) {
 	if got, want := s.e.Stats(), (Stats{Requests: 2, HTTP2: &s.e.stats.http2}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if n, claims := s.e.compressors.inUse.Load(), s.bal.Counts(); n != 0 || claims.Returned != 2 || entered != 1 || left != 1 {
+	if n, claims := s.e.compressors.inUse.Load(), s.bal.Counts(); n != 0 ||
+		claims.Returned != 2 ||
+		entered != 1 ||
+		left != 1 {
 		t.Errorf("got %d busy compressors, the claims %+v, and %d entries at the gate of which %d left", n, claims, entered, left)
 	}
 	if want := []int{500, 200}; !slices.Equal(judged, want) {

@@ -103,7 +103,9 @@ func claimsHTTPS(r *http1.Request) bool {
 }
 
 func isPort(b []byte) bool {
-	return len(b) > 0 && len(b) <= 5 && !bytes.ContainsFunc(b, func(r rune) bool { return r < '0' || r > '9' })
+	return len(b) > 0 &&
+		len(b) <= 5 &&
+		!bytes.ContainsFunc(b, func(r rune) bool { return r < '0' || r > '9' })
 }
 
 // parseXForwardedFor walks list from the right, updating o.client, and stops at the first untrusted address.

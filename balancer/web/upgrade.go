@@ -33,7 +33,10 @@ func (x *exchange) switchProtocols(up *upstream, resp *http1.Response, b []byte)
 		x.openTunnel(header)
 		return
 	}
-	if c.sock.Write(header) != nil || len(c.pending) > 0 && up.sock.Write(c.pending) != nil || c.sock.Full() || up.sock.Full() {
+	if c.sock.Write(header) != nil ||
+		(len(c.pending) > 0 && up.sock.Write(c.pending) != nil) ||
+		c.sock.Full() ||
+		up.sock.Full() {
 		c.sock.Close(true) // a socket that cannot take even the handshake is considered dead
 		return
 	}

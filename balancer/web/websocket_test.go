@@ -89,7 +89,10 @@ func TestHalfAMessageOfTheClientGetsNoCloseFrameAsItsRest(t *testing.T) {
 		socket.end(time.Now().Add(time.Minute))
 		before := socket.Advance()
 		time.Sleep(silenceTimeout)
-		if before != relay.StageOpen || socket.Advance() != relay.StageAbandoned || socket.TakeInsert() != nil || socket.IsClosing() {
+		if before != relay.StageOpen ||
+			socket.Advance() != relay.StageAbandoned ||
+			socket.TakeInsert() != nil ||
+			socket.IsClosing() {
 			t.Errorf("the stages are %d and %d, or the worker gets a frame", before, socket.stage)
 		}
 	})

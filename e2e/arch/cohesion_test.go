@@ -55,7 +55,9 @@ func partsOf(tree *sourceTree, dir string) []part {
 	pkg, _ := (&types.Config{Error: func(error) {}}).Check(dir, tree.set, files, info)
 	for _, idents := range []map[*ast.Ident]types.Object{info.Defs, info.Uses} {
 		for ident, name := range idents {
-			if name != nil && name.Pkg() == pkg && (name.Parent() == nil || name.Parent() == pkg.Scope()) {
+			if name != nil &&
+				name.Pkg() == pkg &&
+				(name.Parent() == nil || name.Parent() == pkg.Scope()) {
 				parts[index[tree.set.File(ident.Pos()).Name()]].names[name] = true
 			}
 		}

@@ -60,10 +60,10 @@ func checkLayers(tree *sourceTree) []string {
 		}
 		for _, i := range s.file.Imports {
 			pkg, ours := strings.CutPrefix(pathOf(i), module+"/")
-			if !ours || s.test && upwardTestImports[s.dir] == pkg {
+			if !ours || (s.test && upwardTestImports[s.dir] == pkg) {
 				continue
 			}
-			if toLayer, toIndex := findComponent(pkg); toLayer < layer || toLayer == layer && toIndex != index {
+			if toLayer, toIndex := findComponent(pkg); toLayer < layer || (toLayer == layer && toIndex != index) {
 				out = append(out, tree.at(i, "%s may not import %s, which is not in a layer below it", s.dir, pkg))
 			}
 		}
@@ -74,5 +74,8 @@ func checkLayers(tree *sourceTree) []string {
 // standard reports whether an import path is the standard library's: its first part has no dot, and it is not ours.
 func standard(p string) bool {
 	first, _, _ := strings.Cut(p, "/")
-	return !strings.Contains(first, ".") && first != module && p != "C" && path.Clean(p) == p
+	return !strings.Contains(first, ".") &&
+		first != module &&
+		p != "C" &&
+		path.Clean(p) == p
 }

@@ -108,7 +108,10 @@ func anchor(title string) string {
 		switch {
 		case r == ' ':
 			return '-'
-		case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r):
+		case r == '-' ||
+			r == '_' ||
+			unicode.IsLetter(r) ||
+			unicode.IsDigit(r):
 			return r
 		}
 		return -1

@@ -117,7 +117,7 @@ func TestPromiseWithoutItsTestIsFound(t *testing.T) {
 			}
 		}
 		found := strings.Join(checkPromises(tree), "\n")
-		if !strings.Contains(found, want) || want == "" && found != "" {
+		if !strings.Contains(found, want) || (want == "" && found != "") {
 			t.Errorf("%s: found %q, want %q", tests, found, want)
 		}
 	}

@@ -355,7 +355,9 @@ func (tree *sourceTree) countText() string {
 	rows := map[string]string{}
 	each(tree, code, func(f source, c *ast.CallExpr) {
 		pkg, made, ok := named(importsOf(f), c.Fun)
-		if !ok || pkg != module+"/node/telemetry" || made != "Total" && made != "Gauge" {
+		if !ok ||
+			pkg != module+"/node/telemetry" ||
+			(made != "Total" && made != "Gauge") {
 			return
 		}
 		name, _ := literal(c.Args[0])
@@ -402,7 +404,7 @@ var unsaid = map[string]string{
 func (tree *sourceTree) eventText(t *testing.T) string {
 	var rows []string
 	each(tree, code, func(f source, d *ast.GenDecl) {
-		if path.Base(f.path) != "metrics.go" || d.Tok != token.CONST && d.Tok != token.VAR {
+		if path.Base(f.path) != "metrics.go" || (d.Tok != token.CONST && d.Tok != token.VAR) {
 			return
 		}
 		for _, sp := range d.Specs {

@@ -123,7 +123,10 @@ func readReplies(fd int, target []byte, samples []Sample) {
 		if _, err := unix.Read(fd, b); err != nil {
 			return
 		}
-		if b[7] != 2 || !slices.Equal(b[14:18], target) || b[27] < firstSender || b[27] >= firstSender+senders {
+		if b[7] != 2 ||
+			!slices.Equal(b[14:18], target) ||
+			b[27] < firstSender ||
+			b[27] >= firstSender+senders {
 			continue
 		}
 		last := len(samples) - 1

@@ -16,7 +16,10 @@ func TestBothEndsKnowThePeersName(t *testing.T) {
 		}
 		defer s.Close()
 		named, ok := c.(interface{ PeerName() string })
-		if !ok || named.PeerName() != "b %2" || NameOf(c) != "b %2" || NameOf(s) != "a/1" {
+		if !ok ||
+			named.PeerName() != "b %2" ||
+			NameOf(c) != "b %2" ||
+			NameOf(s) != "a/1" {
 			t.Errorf("got %q and %q, want the names of the other ends", NameOf(c), NameOf(s))
 		}
 	})

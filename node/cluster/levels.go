@@ -40,7 +40,7 @@ func (v *View) Require(f feature.Feature, action string) error {
 func (v *View) listPeerLevels() map[string]feature.Level {
 	levels := make(map[string]feature.Level)
 	for name, m := range v.Members() {
-		isExpected := !m.IsGone() || !m.IsTemporary() && v.Store.IsServer(m.ID)
+		isExpected := !m.IsGone() || (!m.IsTemporary() && v.Store.IsServer(m.ID))
 		if name != v.Node && isExpected {
 			levels[name] = feature.Level(m.Level)
 		}

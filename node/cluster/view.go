@@ -90,7 +90,8 @@ func (v *View) MemberAddr(id string) (string, bool) {
 // IsGivenUp reports whether `force-leave` or `recover` has removed a server. A local recovery counts even before it is committed.
 func (v *View) IsGivenUp(id string) bool {
 	r, err := v.Store.Recovered()
-	return v.State().GaveUp(id) || err == nil && r != nil && slices.Contains(r.Lost, id)
+	return v.State().GaveUp(id) ||
+		(err == nil && r != nil && slices.Contains(r.Lost, id))
 }
 
 // ForgottenID stands for the ID of a server that was removed after the cluster had forgotten it.

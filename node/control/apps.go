@@ -170,8 +170,9 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 // prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.
 func (c *appController) prepareApp(ctx context.Context, app, old spec.App, checkedBundles map[string]bool) (spec.App, error) {
 	app = app.WithDefaults()
-	if old.IsDatabase() && (app.Service != old.Service || !maps.Equal(app.Env, old.Env) || !slices.Equal(app.Listen, old.Listen) ||
-		!reflect.DeepEqual(app.Placement, old.Placement)) {
+	if old.IsDatabase() &&
+		(app.Service != old.Service || !maps.Equal(app.Env, old.Env) || !slices.Equal(app.Listen, old.Listen) ||
+			!reflect.DeepEqual(app.Placement, old.Placement)) {
 		return app, managedDatabaseError(old.Name)
 	}
 	if app.StartsAlone() && old.Name != "" && !old.IsObserved() { // the client read the app before its other workers started
@@ -306,7 +307,8 @@ func (c *appController) handleScale(ctx context.Context, r api.Request, in api.S
 		}
 		total := a.Placement.Total
 		_, isLocked := c.cluster.State().Deploying(r.App)
-		if !isLocked && (a.IsLimited() && in.Workers != "1" || a.StartsAlone()) {
+		if !isLocked &&
+			((a.IsLimited() && in.Workers != "1") || a.StartsAlone()) {
 			old := *a
 			*a = evidence.Withdraw(*a).WithObserving(false)
 			if total > 0 && in.Workers != "max" { // scaled back to one, it must again stay with its data
@@ -314,7 +316,7 @@ func (c *appController) handleScale(ctx context.Context, r api.Request, in api.S
 				*a = evidence.KeepPin(*a, old)
 			}
 		}
-		if a.Placement.Total > 0 || total > 0 && in.Workers != "max" {
+		if a.Placement.Total > 0 || (total > 0 && in.Workers != "max") {
 			n, err := parseWorkerCount(total, in.Workers)
 			if err == nil && n == 0 {
 				err = api.Errorf(api.CodeInvalid,

@@ -221,5 +221,7 @@ func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Req
 // lacksRestoredFiles reports whether no server has a restored app's files. Such an app is created stopped, and keeps its secrets.
 func (c *appController) lacksRestoredFiles(ctx context.Context, r api.StartRequest, checkedBundles map[string]bool) bool {
 	old, exists := c.cluster.State().Apps.Lookup(r.App.Name)
-	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkBundle(ctx, r.App.Bundle, checkedBundles)) == api.CodeNotFound
+	return r.Restored != nil &&
+		(!exists || old.Stopped) &&
+		api.CodeOf(c.checkBundle(ctx, r.App.Bundle, checkedBundles)) == api.CodeNotFound
 }

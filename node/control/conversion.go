@@ -22,7 +22,7 @@ const obstacleTimeout = 20 * time.Second
 func (c *appController) convertProject(ctx context.Context, wanted []deployment.DesiredApp, renamed map[string]string,
 	state *spec.Cluster) {
 	query := deployment.NewObstacleQuery(wanted, renamed, state)
-	if query.Project == "" && len(query.OpenSites) == 0 || !c.cluster.Supports(feature.Protection) {
+	if (query.Project == "" && len(query.OpenSites) == 0) || !c.cluster.Supports(feature.Protection) {
 		return
 	}
 	deployment.Convert(wanted, renamed, state, query, c.gatherObstacles(ctx, query))
@@ -99,7 +99,9 @@ func (c *localController) handleLocalObstacles(ctx context.Context, _ api.Reques
 // checkTrustedProxies refuses settings that would let any client claim an address.
 func checkTrustedProxies(app, old spec.App) error {
 	trustsAll := func(a spec.App) bool { return len(a.Clients.ProxyProtocol) > 0 && len(a.Clients.TrustedProxies) == 0 }
-	if trustsAll(app) && !app.Stopped && (!trustsAll(old) || app.Bundle.Name != old.Bundle.Name) {
+	if trustsAll(app) &&
+		!app.Stopped &&
+		(!trustsAll(old) || app.Bundle.Name != old.Bundle.Name) {
 		return api.Errorf(api.CodeInvalid,
 			"name the load balancer's network: trusted_proxies in the app file, or -trusted-proxy 10.0.0.0/8",
 			"%s: with proxy_protocol alone, anybody who reaches the port could claim any address", app.Name)

@@ -27,7 +27,8 @@ func (c *appController) syncDataMap(ctx context.Context) {
 		}
 		state, wasShared := c.cluster.State(), anyShared
 		anyShared = len(filterCache.Filter(state, mayWrite)) > 0
-		if c.cluster.Members() == nil || !anyShared && !wasShared && len(state.Data) == 0 {
+		if c.cluster.Members() == nil ||
+			(!anyShared && !wasShared && len(state.Data) == 0) {
 			continue
 		}
 		c.recordVanished(ctx)
@@ -49,9 +50,13 @@ func (c *appController) syncDataMap(ctx context.Context) {
 // pinToData pins the single workers on this server whose project has written its first data. A failover would start them without it.
 func (c *appController) pinToData(ctx context.Context, state *spec.Cluster, written map[string][]string) {
 	needsPin := func(app spec.App) bool {
-		return app.Placed[c.cluster.Node] > 0 && !app.Placement.Pinned && app.FollowsData() && app.Step.IsZero() && !app.Rollout.Open() &&
-			(slices.ContainsFunc(written[app.Bundle.Project], spec.IsFound) && app.OwnsFoundData(state.Apps.All()) ||
-				evidence.MayWriteFiles(app) && c.hasDataElsewhere(app))
+		return app.Placed[c.cluster.Node] > 0 &&
+			!app.Placement.Pinned &&
+			app.FollowsData() &&
+			app.Step.IsZero() &&
+			!app.Rollout.Open() &&
+			((slices.ContainsFunc(written[app.Bundle.Project], spec.IsFound) && app.OwnsFoundData(state.Apps.All())) ||
+				(evidence.MayWriteFiles(app) && c.hasDataElsewhere(app)))
 	}
 	for name, app := range state.Apps.All() {
 		_, isDeploying := state.Deploying(name)
@@ -83,7 +88,7 @@ func (c *appController) listDataChanges(recorded spec.DataMap, written map[strin
 		isMissed := func(path string) bool { return !c.workers.Data.IsCommon(project, path) }
 		for node, paths := range servers {
 			isUnwanted := !slices.Contains(members, node) && !slices.ContainsFunc(appdata.SelectValuable(paths), isMissed)
-			if isUnwanted || node == self && written[project] == nil {
+			if isUnwanted || (node == self && written[project] == nil) {
 				changes = append(changes, fsm.SetDataPaths{Project: project, Node: node})
 			}
 		}

@@ -164,13 +164,16 @@ func (c *appController) isSuccessor(ctx context.Context, app spec.App, project s
 	}
 	origins := spec.Origins{}.With(c.findOrigin(ctx, app))
 	return kept.Project == project &&
-		(kept.Origins.Overlaps(origins) || kept.Origins.SharesName(origins) && !kept.Origins.IsOtherRepository(origins))
+		(kept.Origins.Overlaps(origins) || (kept.Origins.SharesName(origins) && !kept.Origins.IsOtherRepository(origins)))
 }
 
 // restoreSecrets gives a new app the secrets that it had when it was deleted, unless it sets them itself. The notes say so.
 func (c *appController) restoreSecrets(ctx context.Context, app spec.App, project string) (_ spec.App, notes []string) {
 	kept, isKept := c.loadDeleted(app.Name)
-	if !isKept || app.IsPreview() || c.cluster.State().Apps.Has(app.Name) || !c.isSuccessor(ctx, app, project, kept) {
+	if !isKept ||
+		app.IsPreview() ||
+		c.cluster.State().Apps.Has(app.Name) ||
+		!c.isSuccessor(ctx, app, project, kept) {
 		return app, nil
 	}
 	app = app.Clone()
@@ -181,7 +184,7 @@ func (c *appController) restoreSecrets(ctx context.Context, app spec.App, projec
 	for _, name := range slices.Sorted(maps.Keys(kept.Secrets)) {
 		_, isPlain := app.Env[name]
 		value, isListed := app.Process.SecretEnv[name]
-		if isPlain || value != "" && value != spec.Masked {
+		if isPlain || (value != "" && value != spec.Masked) {
 			continue
 		}
 		app = app.WithSetting(spec.VariableOverride+name, spec.App{Process: spec.Process{SecretEnv: kept.Secrets}})

@@ -102,7 +102,8 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 	checkedBundles, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
-			Switches: app.Stopped && slices.Contains(replaced, app.Name) || app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped}
+			Switches: (app.Stopped && slices.Contains(replaced, app.Name)) ||
+				(app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped)}
 		old := state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name))
 		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old).WithDeployMark(in.Source != nil), old, checkedBundles)
 		if err == nil && !w.Switches {

@@ -70,7 +70,8 @@ func describeDeployment(d spec.Deployment, state *spec.Cluster) api.Deployment {
 			api.DeploymentItem{App: item.App, Step: item.Role.RunsStep(), State: string(item.State), Release: item.Release,
 				Idle: item.Role == spec.RoleIdleStep, Index: item.Index, Why: item.Failure.Why, Node: item.Failure.Node,
 				Tail: item.Failure.Tail})
-		held = held && (item.State.IsFinal() || item.Deferred || state.Apps.Get(item.App).Rollout.Held())
+		held = held &&
+			(item.State.IsFinal() || item.Deferred || state.Apps.Get(item.App).Rollout.Held())
 	}
 	if held {
 		out.State = api.DeploymentHeld
@@ -121,7 +122,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 	}
 	apps := state.AppsOf(name)
 	// Without an undo record for the project, check whether the newest release of any app was rolled back.
-	rolledBack := state.Projects[name].RolledBack || len(state.Projects[name].Undo) == 0 && slices.ContainsFunc(apps, isRolledBack)
+	rolledBack := state.Projects[name].RolledBack || (len(state.Projects[name].Undo) == 0 && slices.ContainsFunc(apps, isRolledBack))
 	switch {
 	case len(apps) == 0:
 		return api.Deployment{}, api.Errorf(api.CodeNotFound, "see: meshnode status", "there is no project %q", name)

@@ -58,7 +58,9 @@ func (c *appController) checkNotDrained(app spec.App) error {
 	members, pinned := c.cluster.Members(), app.Placement.Pinned && len(old.Placed) > 0
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		switch m := members[name]; {
-		case !m.Status.Up() || !cluster.CanRun(app, m) || pinned && old.Placed[name] == 0:
+		case !m.Status.Up() ||
+			!cluster.CanRun(app, m) ||
+			(pinned && old.Placed[name] == 0):
 		case !state.IsDrained(name):
 			return nil
 		default:

@@ -59,8 +59,11 @@ func (c *Control) IsServiceInUse(ctx context.Context, app string) (isInUse, isSu
 	service := view.State().Apps.Get(app)
 	for _, report := range reports {
 		hasFailed := slices.ContainsFunc(report.Listeners, func(l api.Listener) bool { return l.State == api.ListenerFailed })
-		isOpen := len(report.Listeners) > 0 || service.Service.Connect != "" && report.Progress[app].Want > 0 // or the program has it
-		if isOpen && !hasFailed && !report.Member.Temporary && (!report.Member.NoWorkers || report.Member.Drained) {
+		isOpen := len(report.Listeners) > 0 || (service.Service.Connect != "" && report.Progress[app].Want > 0) // or the program has it
+		if isOpen &&
+			!hasFailed &&
+			!report.Member.Temporary &&
+			(!report.Member.NoWorkers || report.Member.Drained) {
 			return true, true
 		}
 	}

@@ -70,7 +70,10 @@ func describeJob(app spec.App, reports map[string]api.LocalStatus, now time.Time
 	if app.IsScheduleOff() {
 		return job
 	}
-	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && runs[0].Next.After(now) && !app.Stopped {
+	if len(runs) > 0 &&
+		runs[0].Schedule == app.Restart.Cron &&
+		runs[0].Next.After(now) &&
+		!app.Stopped {
 		job.Next = runs[0].Next
 	} else if !app.Stopped {
 		job.Next = cron.FindNext(app.Restart.Cron, now).UTC()

@@ -112,7 +112,8 @@ func judgeServers(f clusterFacts) (found []api.Warning) {
 func selectFindings(all []api.Warning, app spec.App) []api.Warning {
 	return slices.DeleteFunc(all, func(w api.Warning) bool {
 		isInPostgres := app.IsReplicated() && app.FindDatabase().Engine == spec.Postgres
-		isShared := w.Sites && app.Web.IsSite() || w.Code == findings.DatabaseUnprotected.Code && isInPostgres
+		isShared := (w.Sites && app.Web.IsSite()) ||
+			(w.Code == findings.DatabaseUnprotected.Code && isInPostgres)
 		return w.App != app.Name && (w.App != "" || !isShared)
 	})
 }

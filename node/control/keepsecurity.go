@@ -115,7 +115,9 @@ func (c *appController) keepCredentials(app, current spec.App) (_ spec.App, kept
 		if spec.IsSecretFile(name) {
 			source.Process.SecretEnv[name] = secrets.AddMissingLines(value, old)
 		}
-		if hadIt && old == value || !hadIt && !isSecret || name == spec.BasicAuthPassword && !app.IsFileServer() {
+		if (hadIt && old == value) ||
+			(!hadIt && !isSecret) ||
+			(name == spec.BasicAuthPassword && !app.IsFileServer()) {
 			continue
 		}
 		app = keepSetting(app, spec.VariableOverride+name, source)

@@ -104,7 +104,7 @@ func (c *overview) announceLeave(ctx context.Context) bool {
 		health := newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members())
 		others := slices.DeleteFunc(health.voters, func(name string) bool { return name == cluster.ServerName(c.cluster.ID) })
 		// Give up early if the live voters, including this one, are no majority.
-		if health.totalVoters > 1 && 2*len(others) < health.totalVoters || time.Now().After(deadline) {
+		if (health.totalVoters > 1 && 2*len(others) < health.totalVoters) || time.Now().After(deadline) {
 			c.log.Warn("the other servers have no majority to take this one's vote, so it keeps its data; start it again to bring it back")
 			return false
 		}

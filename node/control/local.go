@@ -94,7 +94,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 			out.SharedFolders = append(out.SharedFolders, name)
 		}
 	}
-	if !scope.Limited && !scope.Brief || scope.Data {
+	if (!scope.Limited && !scope.Brief) || scope.Data {
 		out.Member.SharedFolders = sharedFolders()
 	}
 	if scope.Data {
@@ -253,7 +253,9 @@ func slotProgress(app spec.App, slots []supervisor.Status, wantSlots int) api.No
 		slots = slices.DeleteFunc(slices.Clone(slots), func(s supervisor.Status) bool { return s.Slot >= slotCount })
 	}
 	for _, s := range slots {
-		if s.Asleep && s.Slot < slotCount && (s.Release == app.Release || s.Replacing == app.Release) {
+		if s.Asleep &&
+			s.Slot < slotCount &&
+			(s.Release == app.Release || s.Replacing == app.Release) {
 			serving++
 			p.Ended++
 			p.Waits++
@@ -279,7 +281,9 @@ func slotProgress(app spec.App, slots []supervisor.Status, wantSlots int) api.No
 		if s.Release != app.Release && s.Runs() {
 			p.Release = s.Release
 		}
-		if !app.Stopped && (s.Refused == app.Release && s.Refused != 0 || s.Release == app.Release && isSlotFailing(s)) {
+		if !app.Stopped &&
+			((s.Refused == app.Release && s.Refused != 0) ||
+				(s.Release == app.Release && isSlotFailing(s))) {
 			p.State, p.Error, p.Tail = api.StateFailed, describeFailure(s), spec.Tail(logs.DropForeignFrames(s.Tail))
 		}
 	}
@@ -326,7 +330,10 @@ func isSlotFailing(s supervisor.Status) bool {
 	case supervisor.StateStarting:
 		return s.Late
 	case supervisor.StateStopped:
-		return s.Done && !s.Spare && !s.Ran && s.Error != ""
+		return s.Done &&
+			!s.Spare &&
+			!s.Ran &&
+			s.Error != ""
 	}
 	return false
 }

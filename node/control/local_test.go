@@ -53,7 +53,9 @@ func TestCheckWarning(t *testing.T) {
 		{Doubt: "slow"}: "web on a keeps its connections",
 	} {
 		got, failing := workerCheckWarning(supervisor.Status{App: "web", Slot: 3, Busy: busy}, "a")
-		if failing != (want != "") || !strings.HasPrefix(got.What, want) || failing && got.App != "web" {
+		if failing != (want != "") ||
+			!strings.HasPrefix(got.What, want) ||
+			(failing && got.App != "web") {
 			t.Errorf("%+v: got %+v, %v; want %q", busy, got, failing, want)
 		}
 	}

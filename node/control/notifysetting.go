@@ -15,7 +15,7 @@ func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64
 	switch err := spec.ValidateNotify(value); {
 	case err != nil:
 		return 0, api.Errorf(api.CodeInvalid, "", "%s", err)
-	case value == spec.Masked || value == "" && state.Secrets[spec.NotifySecret].Text == "":
+	case value == spec.Masked || (value == "" && state.Secrets[spec.NotifySecret].Text == ""):
 		return state.Index, nil
 	case c.keys == nil:
 		return 0, api.Errorf(api.CodeInvalid, "start the servers with a cluster key",

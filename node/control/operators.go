@@ -34,7 +34,10 @@ func (c *accessController) routes() []api.Route {
 func (c *accessController) checkOperator(_ context.Context, caller api.Caller) error {
 	o, ok := c.cluster.State().Operators[caller.Certificate]
 	switch {
-	case !ok || o.Serial != caller.Serial || o.Role != caller.Role || o.Project != caller.Project:
+	case !ok ||
+		o.Serial != caller.Serial ||
+		o.Role != caller.Role ||
+		o.Project != caller.Project:
 		return api.Errorf(api.CodeForbidden, "have another made on one of the servers: meshnode operator create "+caller.Certificate,
 			"the certificate of %s was revoked", caller.Certificate)
 	case time.Now().Unix() >= o.Expires:

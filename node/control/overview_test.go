@@ -172,8 +172,13 @@ func TestStatusListsSilentServersFromGossip(t *testing.T) {
 
 		got := f.view.seen(map[string]api.LocalStatus{"h2": {Member: api.MemberStatus{Cores: 4}}})
 		state := f.cluster.State()
-		if got.Cluster != state.ID || got.Index != state.Index || !got.Quorum || got.Leader != "h2" || got.Node != "h2" ||
-			len(got.Apps) != 1 || len(got.Settings) == 0 {
+		if got.Cluster != state.ID ||
+			got.Index != state.Index ||
+			!got.Quorum ||
+			got.Leader != "h2" ||
+			got.Node != "h2" ||
+			len(got.Apps) != 1 ||
+			len(got.Settings) == 0 {
 			t.Errorf("got %+v, want a cluster with one app, led by h2", got)
 		}
 		equal(t, "members", got.Members, []api.MemberStatus{

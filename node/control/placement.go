@@ -22,7 +22,9 @@ func (c *appController) checkPlacementWith(app spec.App, byNode map[string]api.L
 	}
 	temporary := ""
 	for name, m := range c.cluster.Members() {
-		if m.Status.Up() && (!byNode[name].Member.NoWorkers || byNode[name].Member.Drained) && app.Placement.Allows(name, m.Zone, m.Tags) {
+		if m.Status.Up() &&
+			(!byNode[name].Member.NoWorkers || byNode[name].Member.Drained) &&
+			app.Placement.Allows(name, m.Zone, m.Tags) {
 			if cluster.CanRun(app, m) {
 				return nil
 			}
@@ -45,7 +47,7 @@ func (c *overview) isPlacementSettled(app spec.App) bool {
 			return false
 		}
 	}
-	return numPlaced(app) == app.Placement.Total || app.StartsAlone() && numPlaced(app) == 1
+	return numPlaced(app) == app.Placement.Total || (app.StartsAlone() && numPlaced(app) == 1)
 }
 
 func numPlaced(app spec.App) (sum int) {

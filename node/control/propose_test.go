@@ -90,7 +90,11 @@ func TestStepGetsANewReleaseByADeployment(t *testing.T) {
 		got, err := f.renewStep(t.Context(), f.app("migrate").Clone(), deployment.Request{RunsSteps: true}, f.cluster.State())
 		must(t, err)
 		d, open := f.cluster.State().Deploying("migrate")
-		if !open || got.App != "migrate" || got.Deployment != d.ID || got.Index != d.ID || !d.Items[0].Renew {
+		if !open ||
+			got.App != "migrate" ||
+			got.Deployment != d.ID ||
+			got.Index != d.ID ||
+			!d.Items[0].Renew {
 			t.Errorf("got %+v with the deployment %+v, want one that renews the step", got, d)
 		}
 	})

@@ -51,7 +51,9 @@ func (c *localController) refusedWarnings(status api.LocalStatus, scope api.Scop
 			out = append(out, findings.RefusedReleaseServes.New(findings.App(name, c.cluster.Node), p.Release, app.Release, p.Error))
 		}
 		// Only an app that runs in place (no deployed bundle) shares its folder with the refused release.
-		if !app.Bundle.IsZero() || c.workers.AssignedCount(app) == 0 || !refused.App.SameProcess(app) && !hasCommandFileChanged(app) {
+		if !app.Bundle.IsZero() ||
+			c.workers.AssignedCount(app) == 0 ||
+			(!refused.App.SameProcess(app) && !hasCommandFileChanged(app)) {
 			continue
 		}
 		kind := findings.RefusedFilesWait
@@ -80,6 +82,9 @@ func hasCommandFileChanged(app spec.App) bool {
 func hasWorkerStartedAfter(workers []api.WorkerStatus, app spec.App, since int64) bool {
 	return slices.ContainsFunc(workers, func(w api.WorkerStatus) bool {
 		uptime := time.Duration(w.Uptime * float64(time.Second))
-		return w.App == app.Name && w.Release == app.Release && w.PID > 0 && time.Now().Add(-uptime).After(time.Unix(since+1, 0))
+		return w.App == app.Name &&
+			w.Release == app.Release &&
+			w.PID > 0 &&
+			time.Now().Add(-uptime).After(time.Unix(since+1, 0))
 	})
 }

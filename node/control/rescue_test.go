@@ -36,11 +36,17 @@ func TestSnapshotOfANode(t *testing.T) {
 		c := &recoveryController{cluster: newSoloView(t), log: hclog.NewNullLogger()}
 		before := c.cluster.State()
 		s, err := c.handleSnapshot(t.Context(), api.Request{}, api.None{})
-		if err != nil || !s.Current || s.Cluster != clustertest.ClusterID || s.Index <= before.Index {
+		if err != nil ||
+			!s.Current ||
+			s.Cluster != clustertest.ClusterID ||
+			s.Index <= before.Index {
 			t.Fatalf("%+v, %v", s, err)
 		}
 		read, err := fsm.ReadSnapshot(s.State)
-		if err != nil || read.ID != clustertest.ClusterID || read.Index != s.Index || read.Hash() != before.Hash() {
+		if err != nil ||
+			read.ID != clustertest.ClusterID ||
+			read.Index != s.Index ||
+			read.Hash() != before.Hash() {
 			t.Errorf("%+v, %v", read, err)
 		}
 	})
@@ -72,7 +78,11 @@ func TestSecretThatCannotBeOpened(t *testing.T) {
 		}
 		sealed := put(keys())
 		all := c.unreadableSecretWarnings(api.Scope{})
-		if len(all) != 1 || all[0].App != "web" || !strings.Contains(all[0].What, "no worker can be started on h2") || !strings.Contains(all[0].What, "TOKEN") || all[0].Remedy == "" ||
+		if len(all) != 1 ||
+			all[0].App != "web" ||
+			!strings.Contains(all[0].What, "no worker can be started on h2") ||
+			!strings.Contains(all[0].What, "TOKEN") ||
+			all[0].Remedy == "" ||
 			strings.Contains(all[0].What, sealed) {
 			t.Errorf("%+v", all)
 		}

@@ -50,7 +50,7 @@ func findExposedPort(scan supervisor.PortScan, app spec.App) uint16 {
 	if !local && len(app.Listen)+len(app.Web.Hosts)+len(app.Web.Paths) > 0 {
 		return 0
 	}
-	return scan.Find(app.Name, func(port uint16, assigned bool) bool { return local && assigned || spec.IsServicePort(port) })
+	return scan.Find(app.Name, func(port uint16, assigned bool) bool { return (local && assigned) || spec.IsServicePort(port) })
 }
 
 // workerCheckWarning describes a worker whose health check fails (the reason is in Busy.Ill) or whose "serves" check gets no response

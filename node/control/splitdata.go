@@ -30,7 +30,10 @@ func findSplitData(state *spec.Cluster, reports map[string]api.LocalStatus) (out
 	}
 	users := make(map[string][]dataUser)
 	for _, app := range state.Apps.All() {
-		if data[app.Bundle.Project] != nil && !app.Stopped && app.Step.IsZero() && !app.IsFileServer() {
+		if data[app.Bundle.Project] != nil &&
+			!app.Stopped &&
+			app.Step.IsZero() &&
+			!app.IsFileServer() {
 			users[app.Bundle.Project] = append(users[app.Bundle.Project], dataUser{app.WithFoundData(data), listServers(app, reports)})
 		}
 	}
@@ -63,9 +66,10 @@ func checkProjectData(users []dataUser, data spec.DataMap) (out []api.Warning) {
 				if !u.Bundle.Overlaps(path) || len(u.servers) == 0 {
 					continue
 				}
-				isInOrder = isInOrder || slices.Equal(u.servers, []string{node}) && mayOwn(u, users, path) ||
-					!u.Service.IsZero() && !spec.IsFound(path)
-				if u.Service.IsZero() && (blamed < 0 || u.Web.IsSite() && !users[blamed].Web.IsSite()) {
+				isInOrder = isInOrder || (slices.Equal(u.servers, []string{node}) && mayOwn(u, users, path)) ||
+					(!u.Service.IsZero() && !spec.IsFound(path))
+				if u.Service.IsZero() &&
+					(blamed < 0 || (u.Web.IsSite() && !users[blamed].Web.IsSite())) {
 					blamed = i
 				}
 			}
@@ -94,8 +98,12 @@ func checkProjectData(users []dataUser, data spec.DataMap) (out []api.Warning) {
 // what a site may have written.
 func mayOwn(u dataUser, users []dataUser, path string) bool {
 	isRival := func(other dataUser) bool {
-		return other.Name != u.Name && other.Bundle.Overlaps(path) && other.Service.IsZero() && !other.Job() &&
-			(len(other.servers) > 1 || u.Job() && len(other.servers) > 0 && !slices.Equal(other.servers, u.servers))
+		return other.Name != u.Name &&
+			other.Bundle.Overlaps(path) &&
+			other.Service.IsZero() &&
+			!other.Job() &&
+			(len(other.servers) > 1 ||
+				(u.Job() && len(other.servers) > 0 && !slices.Equal(other.servers, u.servers)))
 	}
 	return u.Web.IsSite() || !slices.ContainsFunc(users, isRival)
 }

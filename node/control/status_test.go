@@ -34,7 +34,10 @@ func TestWhatIsWrongWithAServer(t *testing.T) {
 		{"failed", false, false, "web-2 (10.0.0.2:7946) has failed", "its configuration are kept"},
 	} {
 		w, ok := memberWarning(api.MemberStatus{Node: "web-2", Addr: "10.0.0.2:7946", Status: c.status}, c.answers, c.quorum, false)
-		if ok != (c.what != "") || w.What != c.what || !strings.Contains(w.Remedy, c.remedy) || !c.quorum && strings.Contains(w.Remedy, "force-leave") {
+		if ok != (c.what != "") ||
+			w.What != c.what ||
+			!strings.Contains(w.Remedy, c.remedy) ||
+			(!c.quorum && strings.Contains(w.Remedy, "force-leave")) {
 			t.Errorf("%+v: %+v", c, w)
 		}
 	}

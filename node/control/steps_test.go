@@ -41,7 +41,10 @@ func TestRollbackOfAStepDoesNotRunIt(t *testing.T) {
 		got, err := f.rollback(t.Context(), api.Request{App: "migrate"}, api.RollbackRequest{Release: 1})
 		must(t, err)
 		d, _ := f.cluster.State().Deployment(got.Deployment)
-		if !d.IsOpen() || !d.Rollback || d.Items[0].Role != spec.RoleIdleStep || d.Items[0].Want.Command[0] != "one" {
+		if !d.IsOpen() ||
+			!d.Rollback ||
+			d.Items[0].Role != spec.RoleIdleStep ||
+			d.Items[0].Want.Command[0] != "one" {
 			t.Errorf("got %+v, want an open rollback to the first command, without a run", d)
 		}
 	})

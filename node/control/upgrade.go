@@ -32,6 +32,6 @@ func (c *Control) handleUpgradeStatus(context.Context, api.Request, api.None) (a
 	if err != nil {
 		return api.Upgrade{}, err
 	}
-	running := outcome.Running || outcome.Path != "" && !c.joiner.Rejoined()
+	running := outcome.Running || (outcome.Path != "" && !c.joiner.Rejoined())
 	return api.Upgrade{Path: outcome.Path, Version: c.cluster.Version, Running: running, Error: outcome.Error}, nil
 }

@@ -37,7 +37,10 @@ func TestLossThatWouldEndChanges(t *testing.T) {
 		got := newVoterHealth(servers, members).quorumWarnings()
 		switch {
 		case tt.what == "" && len(got) == 0:
-		case tt.what == "" || len(got) != 1 || !strings.HasPrefix(got[0].What, tt.what) || !strings.HasPrefix(got[0].Remedy, tt.remedy):
+		case tt.what == "" ||
+			len(got) != 1 ||
+			!strings.HasPrefix(got[0].What, tt.what) ||
+			!strings.HasPrefix(got[0].Remedy, tt.remedy):
 			t.Errorf("%s: %+v, want %q, %q", tt.servers, got, tt.what, tt.remedy)
 		}
 	}

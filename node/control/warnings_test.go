@@ -78,7 +78,10 @@ func TestFilesOfARefusedReload(t *testing.T) {
 		for uptime, want := range map[float64]string{90: "restarts will run them", 30: "release 1 have restarted with them"} {
 			status := api.LocalStatus{Workers: []api.WorkerStatus{{App: "web", Release: 1, PID: 7, Uptime: uptime}}}
 			got := l.refusedWarnings(status, api.Scope{})
-			if len(got) != 1 || got[0].Code != "refused_files" || got[0].App != "web" || !strings.Contains(got[0].What, want) {
+			if len(got) != 1 ||
+				got[0].Code != "refused_files" ||
+				got[0].App != "web" ||
+				!strings.Contains(got[0].What, want) {
 				t.Errorf("up for %v s: got %+v, want %q", uptime, got, want)
 			}
 		}
@@ -129,7 +132,10 @@ func TestOpenPortOfADatabaseIsExposed(t *testing.T) {
 		app := newApp("db", "x")
 		app.Listen = []string{":5432"}
 		f.put(app, false)
-		if got := l.exposureWarnings(api.Scope{}); len(got) != 1 || got[0].Code != "exposed" || got[0].App != "db" || got[0].Remedy == "" {
+		if got := l.exposureWarnings(api.Scope{}); len(got) != 1 ||
+			got[0].Code != "exposed" ||
+			got[0].App != "db" ||
+			got[0].Remedy == "" {
 			t.Errorf("got %+v, want one warning about db, with a remedy", got)
 		}
 		equal(t, "of another app", summaries(l.exposureWarnings(api.Only("web"))), nil)

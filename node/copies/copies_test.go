@@ -30,7 +30,10 @@ func TestDiskHasOnlyWholeObjects(t *testing.T) {
 		return io.ErrUnexpectedEOF
 	})
 	has := disk.Survey(t.Context(), "x/")
-	if err != nil || cutErr == nil || has.Err != nil || !slices.Equal(has.Objects, []string{"x/y/whole"}) {
+	if err != nil ||
+		cutErr == nil ||
+		has.Err != nil ||
+		!slices.Equal(has.Objects, []string{"x/y/whole"}) {
 		t.Errorf("it has %+v: %v, %v", has, err, cutErr)
 	}
 	drafts, _ := os.ReadDir(filepath.Join(disk.Store.(Disk).Folder, draftFolder))

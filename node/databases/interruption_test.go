@@ -47,7 +47,11 @@ func (c *fakeCluster) checkServed(allowed ...string) {
 	r, home := c.readRecord(), c.findHome()
 	data, exists := home.data[""]
 	served := c.State().Apps.Get(r.App).Placement.Nodes
-	if !exists || !slices.Contains(allowed, data) || home.isFrozen || r.isIncomplete() || !slices.Equal(served, []string{r.Node}) {
+	if !exists ||
+		!slices.Contains(allowed, data) ||
+		home.isFrozen ||
+		r.isIncomplete() ||
+		!slices.Equal(served, []string{r.Node}) {
 		c.t.Errorf("%s has %q, frozen: %t, and the service is on %q; want one of %q", r.Node, home.data, home.isFrozen, served, allowed)
 	}
 }
@@ -148,7 +152,7 @@ func TestInterruptedDeleteIsFinishedByRepeatingIt(t *testing.T) {
 		for name, s := range c.servers {
 			files, _ := filepath.Glob(filepath.Join(s.folder, "*", "*"))
 			isWarnedOf := c.failed == "ask "+name+" to "+string(peerPrune)
-			if len(s.data) > 0 || len(files) > 0 && !isWarnedOf {
+			if len(s.data) > 0 || (len(files) > 0 && !isWarnedOf) {
 				c.t.Errorf("%s still has %q and %q", name, s.data, files)
 			}
 		}

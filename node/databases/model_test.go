@@ -193,7 +193,9 @@ func (m *model) backUpByHand() {
 func (m *model) restore() {
 	m.event = "a restore"
 	usable := slices.DeleteFunc(m.describe().ListBackups(), func(c api.DatabaseCopy) bool {
-		return c.IsAway || m.isBucketDown && !m.isUp(c.Node) || c.Bytes < leastPostgresDump
+		return c.IsAway ||
+			(m.isBucketDown && !m.isUp(c.Node)) ||
+			c.Bytes < leastPostgresDump
 	})
 	if len(usable) > 0 && !m.findHome().isDown {
 		m.restoreCopy(usable[m.random.IntN(len(usable))])

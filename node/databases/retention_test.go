@@ -202,7 +202,10 @@ func TestRecordOfRelease8bd63b4dKeepsItsBackups(t *testing.T) {
 		"created":"2027-01-01T00:00:00Z"}`), &r))
 	before := slices.Clone(r.Backups)
 	expired := r.expireBackups(findNight(7))
-	if len(expired) > 0 || len(before) != len(names) || !reflect.DeepEqual(r.ListBackups(), before) || before[0].OffSite == "" {
+	if len(expired) > 0 ||
+		len(before) != len(names) ||
+		!reflect.DeepEqual(r.ListBackups(), before) ||
+		before[0].OffSite == "" {
 		t.Fatalf("it has %+v, and has lost %+v", r.ListBackups(), expired)
 	}
 	next := r.takeBackup(api.BackupNightly, findNight(7), usualBytes, nil)

@@ -67,7 +67,10 @@ func (e *clusterEpisode) affectedShare() float64 { return e.affectedNow / max(e.
 
 func (e *clusterEpisode) describeScope() string {
 	const minAge = 30 * time.Second // until then, other servers may be about to report the episode too
-	if !e.isPartial || len(e.nodes) == 0 || len(e.nodes) > maxInspectedServers || e.Age < minAge {
+	if !e.isPartial ||
+		len(e.nodes) == 0 ||
+		len(e.nodes) > maxInspectedServers ||
+		e.Age < minAge {
 		return ""
 	}
 	return " for clients of " + strings.Join(e.nodes, ", ")
@@ -147,7 +150,10 @@ func mergeFailures(servers map[string]api.LocalStatus, app string) (e *clusterEp
 		}
 	}
 	// Failures can be too few for any one server to report, yet significant in total. failureBits has one bit per 5-second interval.
-	if len(e.nodes) == 0 && failed >= minFailures && float64(failed) >= 2*failingShare*e.requests && isSustained(failureBits) {
+	if len(e.nodes) == 0 &&
+		failed >= minFailures &&
+		float64(failed) >= 2*failingShare*e.requests &&
+		isSustained(failureBits) {
 		e.Affected, e.affectedNow = failed, float64(failed)
 	}
 	return e, cause

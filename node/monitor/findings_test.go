@@ -53,7 +53,10 @@ func expectProblem(t *testing.T, servers map[string]api.LocalStatus, want string
 	if want == "" && len(got) == 0 {
 		return
 	}
-	if want == "" || len(got) != 1 || !strings.HasSuffix(got[0].What, want) || (got[0].Severity == api.SeverityCritical) != critical {
+	if want == "" ||
+		len(got) != 1 ||
+		!strings.HasSuffix(got[0].What, want) ||
+		(got[0].Severity == api.SeverityCritical) != critical {
 		t.Errorf("got %+v\nwant %q, critical: %t", got, want, critical)
 	}
 }
@@ -125,7 +128,10 @@ func TestFindingHasItsStartAndItsRequests(t *testing.T) {
 	first.Slow.Age = 5 * time.Minute
 	servers, now := serversWith(first, second), time.Now()
 	got := FindProblems(servers, api.AppStatus{App: "shop", Ready: 1}, now)
-	if len(got) != 1 || got[0].Code != api.FindingSlow || got[0].Requests != 150 || now.Sub(got[0].Since) != 5*time.Minute {
+	if len(got) != 1 ||
+		got[0].Code != api.FindingSlow ||
+		got[0].Requests != 150 ||
+		now.Sub(got[0].Since) != 5*time.Minute {
 		t.Errorf("%+v", got)
 	}
 	if got := FindProblems(servers, api.AppStatus{App: "shop"}, now); len(got) != 0 {
@@ -160,7 +166,12 @@ func TestSummaryAddsTheServers(t *testing.T) {
 	first.Causes, second.Causes = map[string]uint64{"no_worker": 2}, map[string]uint64{"no_worker": 1}
 	servers := serversWith(first, second)
 	got := Summarize(servers, "shop")
-	if got.Total != 90 || got.Failed != 3 || got.PerSecond != 3 || got.Causes["no_worker"] != 3 || got.P50 > 0.02 || got.P99 < 0.7 {
+	if got.Total != 90 ||
+		got.Failed != 3 ||
+		got.PerSecond != 3 ||
+		got.Causes["no_worker"] != 3 ||
+		got.P50 > 0.02 ||
+		got.P99 < 0.7 {
 		t.Errorf("%+v", got)
 	}
 	if got := Summarize(servers, "other"); got != nil {

@@ -168,7 +168,10 @@ func (m *Monitor) recordStep() map[string]slowness.Verdict {
 		if slow := uint64(v.Share * float64(recent.Total())); slow > 0 && a.detector.SlowSteps() > 0 {
 			m.history.AddRequests(name, &stats.Requests{}, slow)
 		}
-		if v.Ongoing && (a.cause.Kind == "" || a.sinceConfirmed >= recheckSteps) && !a.diagnosing && m.diagnosing < maxInspectedApps {
+		if v.Ongoing &&
+			(a.cause.Kind == "" || a.sinceConfirmed >= recheckSteps) &&
+			!a.diagnosing &&
+			m.diagnosing < maxInspectedApps {
 			suspects[name], a.diagnosing = v, true
 			m.diagnosing++
 		}
@@ -307,7 +310,7 @@ func (a *appState) updateCause(found api.SlowCause) {
 // chooseServers picks a few random peers that may run the app. Most requests stay on the server that receives them.
 func (m *Monitor) chooseServers(app spec.App) []mesh.Member {
 	others := slices.DeleteFunc(m.opts.Cluster.LivePeers(), func(peer mesh.Member) bool {
-		return len(app.Placed) > 0 && app.Placed[peer.Name] == 0 || !cluster.CanRun(app, peer)
+		return (len(app.Placed) > 0 && app.Placed[peer.Name] == 0) || !cluster.CanRun(app, peer)
 	})
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return others[:min(len(others), maxInspectedServers-1)]

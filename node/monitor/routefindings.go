@@ -64,7 +64,9 @@ func findAbandoned(app string, routes map[string]*routeSum) []api.Warning {
 	for name, s := range routes {
 		now, earlier := s.Recent, s.HalfHour.Requests-s.Recent.Requests
 		wasRare := earlier >= minAbandoned && 20*(s.HalfHour.Abandoned-now.Abandoned) < earlier
-		if now.Abandoned >= minAbandoned && 4*now.Abandoned >= now.Requests && (wasRare || 2*now.Abandoned >= now.Requests) &&
+		if now.Abandoned >= minAbandoned &&
+			4*now.Abandoned >= now.Requests &&
+			(wasRare || 2*now.Abandoned >= now.Requests) &&
 			now.Time >= time.Duration(now.Abandoned)*time.Second/2 {
 			weights[name] = now.Abandoned
 		}

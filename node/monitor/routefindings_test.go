@@ -71,7 +71,10 @@ func TestFindingsAboutRoutes(t *testing.T) {
 				checkouts++
 				return "POST /checkout", map[bool]int{true: 500, false: 200}[fails(checkouts, release)]
 			})
-			if len(found) != 1 || found[0].Code != code || !strings.Contains(found[0].What, "POST /checkout") || failed > 10 {
+			if len(found) != 1 ||
+				found[0].Code != code ||
+				!strings.Contains(found[0].What, "POST /checkout") ||
+				failed > 10 {
 				t.Errorf("want %s, with a request every %s; after %d failures: %+v", code, gap, failed, found)
 			}
 		}

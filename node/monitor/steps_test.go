@@ -59,7 +59,10 @@ func TestTrafficShowsTheLastSteps(t *testing.T) {
 			m.history.AddRequests("web", new(trafficOf(9, 1, time.Millisecond).Recent), 0)
 		}
 		got := m.Traffic(api.Scope{})["web"]
-		if got.Recent.Total() != 60 || got.Seconds != 30 || got.FailedSteps != 0b111111 || got.Slow != nil {
+		if got.Recent.Total() != 60 ||
+			got.Seconds != 30 ||
+			got.FailedSteps != 0b111111 ||
+			got.Slow != nil {
 			t.Errorf("got %+v, want 60 requests in 30 s, with failures in each step", got)
 		}
 		if got.Failing == nil || got.Failing == a.failing || got.Failing.Cause != "no_worker" {

@@ -63,7 +63,9 @@ func (u *usageMeter) recordStep(causes map[string]string) {
 			before = workers[s.PID]
 		}
 		// The CPU time of a warming, blocked or unhealthy (Ill) worker is doubtful: it keeps existing servers but justifies no new ones.
-		doubtful := now.Sub(s.StartedAt) < warmUpTime || causes[s.App] == api.CauseDependency || s.Busy.Ill != "" && !s.Busy.AllFail
+		doubtful := now.Sub(s.StartedAt) < warmUpTime ||
+			causes[s.App] == api.CauseDependency ||
+			(s.Busy.Ill != "" && !s.Busy.AllFail)
 		addWorker(&step, state.Apps.Get(s.App), inCores(workers[s.PID]-before), doubtful)
 	}
 	// A busy or waiting app prevents scaling down, so ignore apps that would never run on a new server.
@@ -101,14 +103,19 @@ func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
 
 // canScaleOut reports whether a new server would share an app's work. Jobs and one-off deploy steps (app.Step) do not scale.
 func canScaleOut(app spec.App) bool {
-	return !app.NeedsPermanentServer() && len(app.Placement.Nodes) == 0 && !app.Job() && app.Step.IsZero()
+	return !app.NeedsPermanentServer() &&
+		len(app.Placement.Nodes) == 0 &&
+		!app.Job() &&
+		app.Step.IsZero()
 }
 
 func findBusyApp(statuses []supervisor.Status) string {
 	busy := make(map[string]bool)
 	for _, s := range statuses {
 		allBusy, seen := busy[s.App]
-		busy[s.App] = (allBusy || !seen) && s.Busy.Known && s.Busy.Share >= busyLoopUtilization
+		busy[s.App] = (allBusy || !seen) &&
+			s.Busy.Known &&
+			s.Busy.Share >= busyLoopUtilization
 	}
 	return findApp(busy, true)
 }

@@ -22,7 +22,10 @@ func TestUsageIsSplitByWhatCanSpread(t *testing.T) {
 	addWorker(&step, zoned, 8, true)
 	addWorker(&step, single, 16, true)
 	addWorker(&step, named, 32, false)
-	if step.Spread != 5 || step.Doubtful != 10 || step.Fixed != 48 || len(step.Restricted) != 1 {
+	if step.Spread != 5 ||
+		step.Doubtful != 10 ||
+		step.Fixed != 48 ||
+		len(step.Restricted) != 1 {
 		t.Errorf("got %+v, want 5 spread, 10 doubtful, 48 fixed and one rule", step)
 	}
 	for _, got := range step.Restricted {

@@ -81,7 +81,9 @@ func markOwned(ours map[uint32]bool, connections []sockdiag.Outgoing, pids []int
 func findListeningApp(listeners []api.Listener, address netip.AddrPort) string {
 	for _, l := range listeners {
 		at, err := netip.ParseAddrPort(l.Addr)
-		if err == nil && (at == address || at.Port() == address.Port() && at.Addr().IsUnspecified() && address.Addr().IsLoopback()) {
+		if err == nil &&
+			(at == address ||
+				(at.Port() == address.Port() && at.Addr().IsUnspecified() && address.Addr().IsLoopback())) {
 			return l.App
 		}
 	}

@@ -134,7 +134,10 @@ func toSnakeCase(name string) string {
 	in := []rune(name)
 	var b strings.Builder
 	for i, r := range in {
-		if unicode.IsUpper(r) && i > 0 && in[i-1] != '_' && (!unicode.IsUpper(in[i-1]) || i+1 < len(in) && unicode.IsLower(in[i+1])) {
+		if unicode.IsUpper(r) &&
+			i > 0 &&
+			in[i-1] != '_' &&
+			(!unicode.IsUpper(in[i-1]) || (i+1 < len(in) && unicode.IsLower(in[i+1]))) {
 			b.WriteByte('_')
 		}
 		b.WriteRune(unicode.ToLower(r))

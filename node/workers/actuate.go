@@ -63,7 +63,9 @@ func (w *Workers) listSlots(app string) (have []reconcile.Have) {
 	for _, s := range w.plane.Supervisor.StatusOf(app) {
 		have = append(have, reconcile.Have{App: s.App, Slot: s.Slot, Release: s.Release, Replacing: s.Replacing, Refused: s.Refused,
 			Resting: time.Now().Before(s.RetryAt),
-			Ready:   s.State == supervisor.StateReady && !s.Unproven || s.Done || HasCompleted(s),
+			Ready: (s.State == supervisor.StateReady && !s.Unproven) ||
+				s.Done ||
+				HasCompleted(s),
 			Ending: s.Replacing == 0 && !s.Done &&
 				(s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStopped)})
 	}
@@ -78,7 +80,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	}
 	c := w.cluster.State()
 	app, ok := c.Apps.Lookup(s.App)
-	if planned := w.dirty.config; !ok || planned != nil && app.Created != planned.Apps.Get(s.App).Created {
+	if planned := w.dirty.config; !ok || (planned != nil && app.Created != planned.Apps.Get(s.App).Created) {
 		return // deleted or recreated; left to the next round
 	}
 	app, _ = c.For(app, w.cluster.Node)
@@ -129,7 +131,7 @@ func (w *Workers) startWorker(c *spec.Cluster, app spec.App, s reconcile.Step, w
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
 	worker.Trial = planTrial(c, app)
 	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
-		s.Kind == reconcile.Start && mayRepeatRun(c, app, w.startedAt, time.Now())
+		(s.Kind == reconcile.Start && mayRepeatRun(c, app, w.startedAt, time.Now()))
 	// A step, such as a migration, runs only after this server has claimed it through Raft.
 	if !app.Step.IsZero() {
 		action := w.steps.chooseAction(app, w.cluster.Node, s.Slot, slots)
@@ -171,9 +173,14 @@ func (w *Workers) restartToMoveData(app spec.App, slot int, slots []supervisor.S
 	}
 	s := slots[i]
 	if s.StoppedFor == app.Release {
-		return s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStarting && !s.Late
+		return s.State == supervisor.StateDraining ||
+			s.State == supervisor.StateStopping ||
+			(s.State == supervisor.StateStarting && !s.Late)
 	}
-	if !overlap.AwaitsMove || !overlap.ChangesFolder || s.State != supervisor.StateReady || s.Replacing != 0 {
+	if !overlap.AwaitsMove ||
+		!overlap.ChangesFolder ||
+		s.State != supervisor.StateReady ||
+		s.Replacing != 0 {
 		return false
 	}
 	w.Data.RequestMove(app)
@@ -206,7 +213,7 @@ func replacementOrder(app spec.App, slot int, slots []supervisor.Status) supervi
 	otherReady := slices.ContainsFunc(slots, func(s supervisor.Status) bool {
 		return s.App == app.Name && s.Slot != slot && s.State == supervisor.StateReady
 	})
-	if evidence.StopsFirst(app) || app.Order == spec.OrderRestart && otherReady {
+	if evidence.StopsFirst(app) || (app.Order == spec.OrderRestart && otherReady) {
 		return supervisor.StopFirst
 	}
 	return supervisor.StartFirst
@@ -216,7 +223,9 @@ func replacementOrder(app spec.App, slot int, slots []supervisor.Status) supervi
 func HasCompleted(s supervisor.Status) bool {
 	switch s.State {
 	case supervisor.StateStopped:
-		return s.Done && !s.Spare && (s.Ran || s.Error == "")
+		return s.Done &&
+			!s.Spare &&
+			(s.Ran || s.Error == "")
 	case supervisor.StateBackoff, supervisor.StateStarting:
 		return s.Ran
 	}

@@ -83,7 +83,10 @@ func TestSlotsFollowAnAppAndNotItsNamesake(t *testing.T) {
 		}
 	}
 	got := applyPlan(func(have []reconcile.Have) bool {
-		return len(have) == 2 && have[0].Ready && have[1].Ready && !have[0].Ending
+		return len(have) == 2 &&
+			have[0].Ready &&
+			have[1].Ready &&
+			!have[0].Ending
 	})
 	if want := []reconcile.Want{{App: "job", Workers: 2, Wave: app.WaveSize(2), Release: 1}}; !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

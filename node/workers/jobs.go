@@ -56,7 +56,8 @@ func mayRepeatRun(c *spec.Cluster, app spec.App, nodeStart, now time.Time) bool 
 // jobs and deployed migrations pinned to one server. An app with Learned addresses (ports that it has opened itself) is not a migration.
 func tracksRuns(_ *spec.Cluster, app spec.App) bool {
 	isMigration := !app.Bundle.IsZero() && app.LooksLikeStep() && len(app.Learned) == 0
-	return app.Placement.IsMovableSingle() || app.Placement.IsSingle() && (isMigration || app.IsJobWithoutClients())
+	return app.Placement.IsMovableSingle() ||
+		(app.Placement.IsSingle() && (isMigration || app.IsJobWithoutClients()))
 }
 
 // isManualRun reports whether a job's release is an operator's request to run it, as one equal to its predecessor is. PM2 also runs a job
@@ -71,7 +72,7 @@ func isManualRun(c *spec.Cluster, app spec.App) bool {
 	if !ok {
 		previous = history[len(history)-1]
 	}
-	isResumed := previous.App.Stopped && !runsAtStart || previous.App.IsScheduleOff() != app.IsScheduleOff()
+	isResumed := (previous.App.Stopped && !runsAtStart) || previous.App.IsScheduleOff() != app.IsScheduleOff()
 	return previous.App.SameProcess(app) && !isResumed
 }
 
@@ -142,19 +143,25 @@ func (w *Workers) recordRuns(ctx context.Context) {
 // findUnrecordedRun returns what the cluster has yet to learn of a slot. A job is recorded when it begins, so that an interrupted run is
 // not repeated. A skipped (Asleep) migration is included: it has run before, but a refused release may have overwritten its record.
 func findUnrecordedRun(app spec.App, s supervisor.Status) (ran spec.Ran, isNews bool) {
-	adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
+	adopted := HasCompleted(s) &&
+		!s.Asleep &&
+		!app.Job() &&
+		s.Release == app.Release // finished under the previous node process
 	if s.StartedAt.IsZero() && adopted {
 		s.StartedAt = time.Unix(max(app.Since, 1), 0)
 	}
 	ran = spec.Ran{Release: s.Release, Time: s.StartedAt.Unix()}
 	switch {
-	case !app.Restart.Off || !app.Step.IsZero() || s.Spare || s.StartedAt.IsZero():
+	case !app.Restart.Off ||
+		!app.Step.IsZero() ||
+		s.Spare ||
+		s.StartedAt.IsZero():
 		return ran, false
 	case app.IsJobWithoutClients() && s.Runs():
 		return spec.Ran{Time: ran.Time}, app.Ran.Time < ran.Time
 	case awaitsEndRecord(app, s):
 		return ran, true
-	case !s.Done || s.Asleep && app.Job(): // unfinished, or awaiting its first run
+	case !s.Done || (s.Asleep && app.Job()): // unfinished, or awaiting its first run
 		return ran, false
 	case app.Placement.Pinned && !app.Job() && !HasCompleted(s): // failed; a restart retries it
 		return ran, false
@@ -164,5 +171,8 @@ func findUnrecordedRun(app spec.App, s supervisor.Status) (ran spec.Ran, isNews 
 
 // awaitsEndRecord reports whether the run that the cluster takes for open has ended in this slot.
 func awaitsEndRecord(app spec.App, s supervisor.Status) bool {
-	return app.Ran.IsOpen() && s.Done && !s.Runs() && s.StartedAt.Unix() == app.Ran.Time
+	return app.Ran.IsOpen() &&
+		s.Done &&
+		!s.Runs() &&
+		s.StartedAt.Unix() == app.Ran.Time
 }

@@ -35,7 +35,7 @@ func (p postponedStops) shouldWait(app spec.App, slot supervisor.Status, now tim
 		stop.runningAt = now
 	}
 	p[id] = stop
-	isBusy := slot.Runs() || awaitsEndRecord(app, slot) && now.Sub(stop.runningAt) < recordWait
+	isBusy := slot.Runs() || (awaitsEndRecord(app, slot) && now.Sub(stop.runningAt) < recordWait)
 	return isBusy && now.Sub(stop.since) < spec.JobWait
 }
 
@@ -51,7 +51,11 @@ func (w *Workers) stopWorker(id slotID) {
 	app := c.Apps.Get(id.app)
 	i := slices.IndexFunc(slots, func(s supervisor.Status) bool { return s.Slot == id.slot })
 	mayRun := !app.Placement.IsMovableSingle() || w.canRunSingletons()
-	if i >= 0 && mayRun && isStopPlanned(c, app) && !w.RunsDeletedApp(app) && w.postponed.shouldWait(app, slots[i], time.Now()) {
+	if i >= 0 &&
+		mayRun &&
+		isStopPlanned(c, app) &&
+		!w.RunsDeletedApp(app) &&
+		w.postponed.shouldWait(app, slots[i], time.Now()) {
 		return
 	}
 	delete(w.postponed, id)
@@ -62,7 +66,7 @@ func (w *Workers) stopWorker(id slotID) {
 // isScheduleOff reports whether a job's time passes without a run here.
 func (w *Workers) isScheduleOff(name string) bool {
 	app := w.cluster.State().Apps.Get(name)
-	return app.IsScheduleOff() || app.Job() && w.isFinishing.Load()
+	return app.IsScheduleOff() || (app.Job() && w.isFinishing.Load())
 }
 
 // FinishJobs lets the running jobs end before the server stops, for up to spec.JobWait. No schedule starts another from now on.

@@ -207,7 +207,10 @@ func (w *Workers) renewLease(ctx context.Context) error {
 func (w *Workers) loadLease() {
 	text, err := os.ReadFile(w.leaseFile())
 	var saved savedLease
-	if err == nil && json.Unmarshal(text, &saved) == nil && saved.Boot != "" && saved.Boot == bootID() {
+	if err == nil &&
+		json.Unmarshal(text, &saved) == nil &&
+		saved.Boot != "" &&
+		saved.Boot == bootID() {
 		w.lease.setExpiry(min(saved.Until, sinceBoot()+leaseDuration))
 	}
 }

@@ -55,7 +55,10 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 	s.Account.IsPreview = app.IsPreview()
 	s.Account.FilterEnv = ListWithheld(app)
 	// The successor waits while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
-	if app.IsLimited() && !app.Web.IsHTTP() && evidence.StopsFirst(app) && app.Timeouts.Drain == spec.DefaultDrainSeconds {
+	if app.IsLimited() &&
+		!app.Web.IsHTTP() &&
+		evidence.StopsFirst(app) &&
+		app.Timeouts.Drain == spec.DefaultDrainSeconds {
 		s.Times.Drain = spec.Seconds(spec.DefaultAloneDrainSeconds)
 	}
 	if app.Process.PM2 && !app.WaitReady { // PM2's timeout only bounds a reload's wait, so enforce a minimum
@@ -66,7 +69,10 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 	// as ready after running for supervisor.Quiet.
 	site := app.Web.IsSite() || app.Web.IsHTTP()
 	s.Serves, s.Site = s.Serves || site, !app.Bundle.IsZero() && app.Web.IsSite()
-	s.Undecided = app.Mode == spec.ModeAuto && mode == supervisor.ModeCluster && len(app.Listen)+len(app.Learned) == 0 && !site
+	s.Undecided = app.Mode == spec.ModeAuto &&
+		mode == supervisor.ModeCluster &&
+		len(app.Listen)+len(app.Learned) == 0 &&
+		!site
 	if mode == supervisor.ModeCluster {
 		s.Clients = spec.Streams(slices.Concat(app.Listen, app.Learned))
 	}

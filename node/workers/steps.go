@@ -56,7 +56,10 @@ func (r *stepRunner) chooseAction(app spec.App, node string, slot int, slots []s
 		return stepWait // started, but the supervisor has not acted on it yet
 	case last.appID == app.Created && last.release >= app.Release:
 		return stepSkip
-	case claimed && run.Token == r.token && !run.Ended && app.Step.State != spec.Failed:
+	case claimed &&
+		run.Token == r.token &&
+		!run.Ended &&
+		app.Step.State != spec.Failed:
 		r.markRun(app)
 		r.started[id] = releaseID{app.Created, app.Release}
 		return stepStart

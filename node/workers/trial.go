@@ -13,7 +13,11 @@ import (
 func planTrial(c *spec.Cluster, app spec.App) supervisor.Trial {
 	web := app.Web
 	isSite := web.IsHTTP() || web.IsSite()
-	if app.SkipsTrial() || app.IsFileServer() || app.UsesGRPC() || !app.Service.IsZero() || !isSite && app.Bundle.IsZero() {
+	if app.SkipsTrial() ||
+		app.IsFileServer() ||
+		app.UsesGRPC() ||
+		!app.Service.IsZero() ||
+		(!isSite && app.Bundle.IsZero()) {
 		return supervisor.Trial{}
 	}
 	if !isRefusable(c, app) { // not even to warm it, because the request could crash it

@@ -112,7 +112,8 @@ func (w *Workers) AssignedCount(app spec.App) int {
 	case w.opts.Settings.NoWorkers, w.cluster.IsTemporary() && app.NeedsPermanentServer():
 		return 0
 	// A drained server stops the apps that the leader will not move. Total is the cluster-wide worker count; 0 means every server.
-	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node):
+	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) &&
+		w.cluster.State().IsDrained(w.cluster.Node):
 		return 0
 	case p.Pinned && len(p.Nodes) > 0 && !slices.Contains(p.Nodes, w.cluster.Node): // Placed may be from before its data moved
 		return 0

@@ -59,7 +59,9 @@ func TestLeaseOutlivesTheProcessButNotTheBoot(t *testing.T) {
 		w, before := &Workers{opts: Options{Folder: t.TempDir()}}, sinceBoot()
 		w.saveLease(kept)
 		w.loadLease()
-		if got := w.lease.until; got > before != want || got > sinceBoot()+leaseDuration || !want && w.lease.isValid() {
+		if got := w.lease.until; got > before != want ||
+			got > sinceBoot()+leaseDuration ||
+			(!want && w.lease.isValid()) {
 			t.Errorf("%+v: the lease lasts %v, want recalled = %v", kept, got-before, want)
 		}
 	}
@@ -99,8 +101,14 @@ func TestSettingsReachTheSupervisor(t *testing.T) {
 	}
 	app.Command, app.Created, app.WaitReady, app.Order = []string{spec.Self, "x"}, 9, true, spec.OrderStopFirst
 	app.Restart.Delay = 1
-	if got := toWorkerSpec(app); got.Command[0] != supervisor.Self || got.Account.AppID != 9 || !got.WaitReady || !got.Restart.Alone ||
-		!got.Restart.Settled || !got.Health.Strict || !got.Serves || got.Undecided {
+	if got := toWorkerSpec(app); got.Command[0] != supervisor.Self ||
+		got.Account.AppID != 9 ||
+		!got.WaitReady ||
+		!got.Restart.Alone ||
+		!got.Restart.Settled ||
+		!got.Health.Strict ||
+		!got.Serves ||
+		got.Undecided {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -32,7 +32,10 @@ type zeroClaim struct {
 // hasOneZero leaves out the apps that a new number would restart for nothing.
 func hasOneZero(_ *spec.Cluster, app spec.App) bool {
 	_, isOverridden := app.Env[cmp.Or(app.Process.InstanceVar, spec.DefaultInstanceVar)]
-	return !isOverridden && app.Step.IsZero() && app.Service.IsZero() && !app.IsFileServer()
+	return !isOverridden &&
+		app.Step.IsZero() &&
+		app.Service.IsZero() &&
+		!app.IsFileServer()
 }
 
 // isOnlyServer reports whether no other server can have a worker 0, so that none has to wait for an election.

@@ -176,7 +176,9 @@ func buildUndo(d spec.Deployment) (undo []spec.Undo) {
 		if item.State != spec.Done && item.State != spec.Failed {
 			continue
 		}
-		if !item.MakesRelease() && !item.Switches && !(d.Rollback && item.Want.Stopped) {
+		if !item.MakesRelease() &&
+			!item.Switches &&
+			!(d.Rollback && item.Want.Stopped) {
 			continue
 		}
 		entry := spec.Undo{App: item.App, Bundle: item.Want.Bundle.Name, Switches: item.Switches}

@@ -274,7 +274,11 @@ func rollBackItem(next *spec.Cluster, item *spec.Item) {
 		prev.Step.State = spec.Skipped
 	}
 	if cur.Release != prev.Release {
-		if !cur.Service.IsZero() && !cur.Rollout.Open() && !cur.Placement.IsSingle() && !prev.Stopped && item.Condition == spec.Serving {
+		if !cur.Service.IsZero() &&
+			!cur.Rollout.Open() &&
+			!cur.Placement.IsSingle() &&
+			!prev.Stopped &&
+			item.Condition == spec.Serving {
 			prev.Rollout.Stable = cur.Release // roll back server by server: database replicas must not restart together
 		}
 		cur.Rollout = spec.Rollout{}

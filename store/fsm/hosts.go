@@ -40,7 +40,7 @@ func (c *ChangeHosts) validate() error {
 
 func applyChangeHosts(next *spec.Cluster, c *ChangeHosts) error {
 	app, exists := next.Apps.Lookup(c.App)
-	if !exists || c.Project != "" && app.ProjectName() != c.Project {
+	if !exists || (c.Project != "" && app.ProjectName() != c.Project) {
 		return fmt.Errorf("app %s: %w", c.App, ErrNotFound)
 	}
 	site := next.SiteOf(c.App)
@@ -127,7 +127,7 @@ func checkDeployHosts(next *spec.Cluster, d spec.Deployment) error {
 
 // isRoutine reports whether a command is one of the many that added hosts and their certificates bring.
 func (c Command) isRoutine() bool {
-	return c.Hosts != nil || c.Secret != nil && strings.HasPrefix(c.Secret.Name, "acme/")
+	return c.Hosts != nil || (c.Secret != nil && strings.HasPrefix(c.Secret.Name, "acme/"))
 }
 
 // hasAddedHosts reports whether the content of a frame needs the version that knows added hosts. Its bytes cannot tell, because an app may
@@ -135,5 +135,5 @@ func (c Command) isRoutine() bool {
 func hasAddedHosts(content any) bool {
 	state, isState := content.(*spec.Cluster)
 	_, isChange := content.(*ChangeHosts)
-	return isChange || isState && len(state.AddedHosts) > 0
+	return isChange || (isState && len(state.AddedHosts) > 0)
 }

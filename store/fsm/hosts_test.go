@@ -161,7 +161,10 @@ func TestOnlyAddedHostsNeedTheNewVersion(t *testing.T) {
 		whole, _ := EncodeState(f.State())
 		spliced, _ := encoder.Encode(f.State())
 		decoded, err := DecodeState(whole)
-		if err != nil || whole[1] != want || !slices.Equal(whole, spliced) || decoded.Hash() != f.State().Hash() {
+		if err != nil ||
+			whole[1] != want ||
+			!slices.Equal(whole, spliced) ||
+			decoded.Hash() != f.State().Hash() {
 			t.Errorf("versions %d and %d, %v; want %d, and the same state", whole[1], spliced[1], err, want)
 		}
 	}

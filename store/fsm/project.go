@@ -63,7 +63,8 @@ func applySetSource(next *spec.Cluster, c *SetSource) error {
 func applySetDataPaths(next *spec.Cluster, c *SetDataPaths) error {
 	servers, known := next.Data[c.Project]
 	isNew := len(c.Paths) > 0 && servers[c.Node] == nil
-	if isNew && (!known && len(next.Data) >= spec.MaxSources || len(servers) >= spec.MaxTurns) {
+	if isNew &&
+		((!known && len(next.Data) >= spec.MaxSources) || len(servers) >= spec.MaxTurns) {
 		return fmt.Errorf("%w places of shared files: at most %d projects, on %d servers each", ErrTooMany, spec.MaxSources, spec.MaxTurns)
 	}
 	next.Data = next.Data.With(c.Project, c.Node, c.Paths)

@@ -37,7 +37,8 @@ func (s *Secret) validate() error {
 func applySecret(next *spec.Cluster, s *Secret) error {
 	old, known := next.Secrets[s.Name]
 	switch {
-	case !known && (s.Text == "" || s.PrevModified != 0 && s.PrevModified != Any):
+	case !known &&
+		(s.Text == "" || (s.PrevModified != 0 && s.PrevModified != Any)):
 		return fmt.Errorf("secret %s: %w", s.Name, ErrNotFound)
 	case known && s.PrevModified != Any && s.PrevModified != old.Modified:
 		return fmt.Errorf("secret %s: %w", s.Name, ErrConflict)

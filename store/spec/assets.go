@@ -40,7 +40,10 @@ func (a Assets) KeepTime() time.Duration {
 
 // KeepsAssets reports whether the proxy serves the app's old assets. That requires uploaded files (a Bundle), HTTP and no password.
 func (a App) KeepsAssets() bool {
-	return !a.Bundle.IsZero() && a.Web.IsHTTP() && a.Web.Assets.KeepTime() > 0 && !a.NeedsPassword()
+	return !a.Bundle.IsZero() &&
+		a.Web.IsHTTP() &&
+		a.Web.Assets.KeepTime() > 0 &&
+		!a.NeedsPassword()
 }
 
 // validate checks the limits; the negated comparison also rejects NaN. passable requires valid UTF-8 without NUL bytes.

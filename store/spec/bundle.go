@@ -116,7 +116,13 @@ func (b Bundle) validate(dir string) error {
 
 // ValidateShared checks that p is a valid shared path: clean, relative and inside the project's folder.
 func ValidateShared(p string) error {
-	if p == "" || p == "." || path.IsAbs(p) || path.Clean(p) != p || p == ".." || strings.HasPrefix(p, "../") || !passable(p) {
+	if p == "" ||
+		p == "." ||
+		path.IsAbs(p) ||
+		path.Clean(p) != p ||
+		p == ".." ||
+		strings.HasPrefix(p, "../") ||
+		!passable(p) {
 		return fmt.Errorf("%q is not a path below the project's folder, like uploads or data/app.db", clip(p))
 	}
 	return nil

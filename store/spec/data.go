@@ -48,7 +48,9 @@ func (b Bundle) Overlaps(path string) bool {
 // HasOwnFiles reports whether the app keeps files on its server. A run-once step, such as a migration, counts only if it is pinned (tied to
 // one server); otherwise its shared paths belong to another app, which runs on every server.
 func (a App) HasOwnFiles() bool {
-	return !a.Stopped && len(a.Bundle.SharedPaths) > 0 && (!a.LooksLikeStep() || a.Placement.Pinned)
+	return !a.Stopped &&
+		len(a.Bundle.SharedPaths) > 0 &&
+		(!a.LooksLikeStep() || a.Placement.Pinned)
 }
 
 // DescribeLeftFiles returns a warning that the app is moving off the given servers and leaving its files behind.
@@ -116,8 +118,14 @@ func (a App) FollowsData() bool {
 // beside an app that runs on several servers, since this is more likely to have written it.
 func (a App) OwnsFoundData(all iter.Seq2[string, App]) bool {
 	for name, other := range all {
-		isSpread := !other.Placement.IsSingle() && len(other.Placement.Nodes) != 1 && !other.Stopped && !other.IsFileServer()
-		if name != a.Name && other.Bundle.Project == a.Bundle.Project && isSpread && !a.Web.IsSite() {
+		isSpread := !other.Placement.IsSingle() &&
+			len(other.Placement.Nodes) != 1 &&
+			!other.Stopped &&
+			!other.IsFileServer()
+		if name != a.Name &&
+			other.Bundle.Project == a.Bundle.Project &&
+			isSpread &&
+			!a.Web.IsSite() {
 			return false
 		}
 	}

@@ -45,7 +45,10 @@ type Rate struct {
 }
 
 func (r Rate) validate(key string) error {
-	if r != (Rate{}) && (r.Requests < 1 || r.Requests > MaxRateRequests || !(r.Seconds >= 0.001 && r.Seconds <= MaxRateSeconds)) {
+	if r != (Rate{}) &&
+		(r.Requests < 1 ||
+			r.Requests > MaxRateRequests ||
+			!(r.Seconds >= 0.001 && r.Seconds <= MaxRateSeconds)) {
 		return fmt.Errorf("%s: must be 1 to %d requests in a time up to a day", key, MaxRateRequests)
 	}
 	return nil

@@ -68,7 +68,11 @@ func (l Location) clone() Location {
 // isCanonicalPath reports whether p is absolute, clean apart from a trailing slash, and passable (valid UTF-8 without NUL bytes).
 func isCanonicalPath(p string) bool {
 	clean := path.Clean(p)
-	return strings.HasPrefix(p, "/") && !strings.Contains(p, "//") && (p == clean || p == clean+"/") && passable(p) && len(p) <= MaxTarget
+	return strings.HasPrefix(p, "/") &&
+		!strings.Contains(p, "//") &&
+		(p == clean || p == clean+"/") &&
+		passable(p) &&
+		len(p) <= MaxTarget
 }
 
 func (w Web) validateRouting() error {
@@ -109,7 +113,7 @@ func (w Web) validateRouting() error {
 func (w Web) validateRedirect(r Redirect) error {
 	host, from, _ := r.SplitFrom()
 	switch {
-	case from != "" && !isCanonicalPath(from) || strings.ContainsAny(from, "*?"):
+	case (from != "" && !isCanonicalPath(from)) || strings.ContainsAny(from, "*?"):
 		return errors.New("is not a path like /old or /blog/*; a * is allowed only at the end")
 	case host != "" && !w.servesHost(host):
 		return fmt.Errorf("%s is not among the hosts of the app", clip(host))
@@ -133,7 +137,7 @@ func (w Web) servesHost(host string) bool {
 // HostCovers reports whether host matches pattern, which is a host name or a wildcard such as "*.example.com".
 func HostCovers(pattern, host string) bool {
 	domain, isWildcard := strings.CutPrefix(pattern, "*")
-	return pattern == host || isWildcard && strings.HasSuffix(host, domain)
+	return pattern == host || (isWildcard && strings.HasSuffix(host, domain))
 }
 
 func isRedirectTarget(to string) bool {
@@ -146,7 +150,9 @@ func isRedirectTarget(to string) bool {
 	} else {
 		ok = strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") && !strings.HasPrefix(to, `/\`)
 	}
-	return ok && len(to) <= MaxTarget && !strings.ContainsFunc(to, func(r rune) bool { return r <= ' ' || r >= 0x7f })
+	return ok &&
+		len(to) <= MaxTarget &&
+		!strings.ContainsFunc(to, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }
 
 // isRedirectLoop reports whether r's target matches its own From, so that a client would be redirected again.
@@ -156,7 +162,8 @@ func (w Web) isRedirectLoop(r Redirect) bool {
 	if _, rest, ok := strings.Cut(to, "://"); ok {
 		i := strings.IndexAny(rest+"/", "/?#")
 		name, _, _ := strings.Cut(strings.ToLower(rest[:i]), ":")
-		if host != "" && !HostCovers(host, name) || host == "" && !w.servesHost(name) {
+		if (host != "" && !HostCovers(host, name)) ||
+			(host == "" && !w.servesHost(name)) {
 			return false
 		}
 		to = rest[i:]
@@ -167,7 +174,7 @@ func (w Web) isRedirectLoop(r Redirect) bool {
 	if subtree {
 		return Within(to, from)
 	}
-	return to == from || from == "/" && to == ""
+	return to == from || (from == "/" && to == "")
 }
 
 const maxFileNameBytes = 255
@@ -191,9 +198,15 @@ func isLocationPattern(pattern string) bool {
 		return isCanonicalPath(p) && p == path.Clean(p) && !strings.ContainsAny(p, "?#*")
 	}
 	names := strings.Fields(pattern)
-	return len(names) > 0 && len(pattern) <= MaxTarget && pattern == strings.Join(names, " ") && passable(pattern) &&
+	return len(names) > 0 &&
+		len(pattern) <= MaxTarget &&
+		pattern == strings.Join(names, " ") &&
+		passable(pattern) &&
 		!slices.ContainsFunc(names, func(name string) bool {
 			plain := strings.TrimSuffix(strings.TrimPrefix(name, "*"), "*")
-			return plain == "" || len(name) > maxFileNameBytes || strings.ContainsAny(plain, "/*?#=") || !strings.ContainsAny(name, ".*")
+			return plain == "" ||
+				len(name) > maxFileNameBytes ||
+				strings.ContainsAny(plain, "/*?#=") ||
+				!strings.ContainsAny(name, ".*")
 		})
 }

@@ -37,7 +37,7 @@ func (d MissingData) String() string {
 // Concerns reports whether an app may use the files.
 func (d MissingData) Concerns(app App) bool {
 	return app.Bundle.Project == d.Project && !app.IsFileServer() && slices.ContainsFunc(d.Paths, func(path string) bool {
-		return app.Bundle.Overlaps(path) || IsFound(path) && !app.Process.ManagesCluster
+		return app.Bundle.Overlaps(path) || (IsFound(path) && !app.Process.ManagesCluster)
 	})
 }
 
@@ -89,10 +89,13 @@ func (a App) HasOneServer() bool {
 func (c *Cluster) FindAwaitedData(app App, node string, members []string) MissingData {
 	for _, lost := range c.Data.ListMissing(app.Bundle.Project, members) {
 		isOwner := slices.ContainsFunc(lost.Paths, app.Bundle.Overlaps) || app.OwnsFoundData(c.Apps.All())
-		isTiedHere := slices.Equal(app.Placement.Nodes, []string{node}) || app.Placement.Pinned && app.Placed[node] > 0
+		isTiedHere := slices.Equal(app.Placement.Nodes, []string{node}) || (app.Placement.Pinned && app.Placed[node] > 0)
 		hasMovedOn := lost.Node != node && (isTiedHere ||
 			slices.ContainsFunc(c.Data[lost.Project][node], Bundle{SharedPaths: lost.Paths}.Overlaps))
-		if app.HasOneServer() && lost.Concerns(app) && isOwner && !hasMovedOn {
+		if app.HasOneServer() &&
+			lost.Concerns(app) &&
+			isOwner &&
+			!hasMovedOn {
 			return lost
 		}
 	}

@@ -27,8 +27,8 @@ func (a App) followsOwnPorts() bool {
 
 // WithOwnPorts returns the app as it runs under a value of SettingOwnPorts. The result must not be stored.
 func (a App) WithOwnPorts(setting string) App {
-	isClosed := setting == OwnPortsClosed || setting == "" && slices.Contains(a.Process.Typed, closedEntry)
-	a.Web.OwnPortClosed = a.Web.OwnPortClosed || isClosed && a.followsOwnPorts()
+	isClosed := setting == OwnPortsClosed || (setting == "" && slices.Contains(a.Process.Typed, closedEntry))
+	a.Web.OwnPortClosed = a.Web.OwnPortClosed || (isClosed && a.followsOwnPorts())
 	return a
 }
 
@@ -44,7 +44,11 @@ func (c *Cluster) ApplyOwnPorts(a App) App { return a.WithOwnPorts(c.Settings[Se
 // with access control is left to DescribeBypass.
 func (a App) DescribeOpenPort(bind, sitePort string) string {
 	open := a.listOpenAddresses(bind, sitePort)
-	if len(open) == 0 || a.Stopped || !a.followsOwnPorts() || !a.Web.IsHTTP() || a.DescribeBypass(bind, sitePort, false) != "" {
+	if len(open) == 0 ||
+		a.Stopped ||
+		!a.followsOwnPorts() ||
+		!a.Web.IsHTTP() ||
+		a.DescribeBypass(bind, sitePort, false) != "" {
 		return ""
 	}
 	effect := "bypass HTTPS, limits and the access log, and can forge their address"
@@ -57,7 +61,9 @@ func (a App) DescribeOpenPort(bind, sitePort string) string {
 func (a App) listOpenAddresses(bind, sitePort string) (open []string) {
 	for _, addr := range Streams(a.Addresses()) {
 		host, port, _ := net.SplitHostPort(addr)
-		if !isLoopback(cmp.Or(host, bind)) && (port != sitePort || !a.Web.IsSite()) && !slices.Contains(open, addr) {
+		if !isLoopback(cmp.Or(host, bind)) &&
+			(port != sitePort || !a.Web.IsSite()) &&
+			!slices.Contains(open, addr) {
 			open = append(open, addr)
 		}
 	}

@@ -28,7 +28,7 @@ func TestBypass(t *testing.T) {
 		"client_ca":             {site(func(w *Web) { w.Protocol, w.ClientCA = ProtocolHTTP, "a CA" }), open, "", "bypass client_ca"},
 	} {
 		got := App{Listen: c.listen, Care: Care{Web: c.web}}.DescribeBypass(c.bind, "80", false)
-		if !strings.HasSuffix(got, c.want) || c.want == "" && got != "" {
+		if !strings.HasSuffix(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

@@ -28,7 +28,9 @@ func TestPassword(t *testing.T) {
 		if user != "" {
 			got = user + " " + password
 		}
-		if got != c.want || errors.Is(err, ErrIncompleteAuth) != c.half || a.NeedsPassword() != (c.want != "" || c.half) {
+		if got != c.want ||
+			errors.Is(err, ErrIncompleteAuth) != c.half ||
+			a.NeedsPassword() != (c.want != "" || c.half) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
 		if a.Command = []string{"node", "serve"}; a.NeedsPassword() {

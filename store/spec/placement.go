@@ -31,12 +31,17 @@ func (p Placement) IsMovableSingle() bool { return p.Total == 1 && !p.Pinned }
 
 // IsZero reports whether no option is set.
 func (p Placement) IsZero() bool {
-	return p.Total == 0 && !p.Pinned && len(p.Nodes) == 0 && p.Zone == "" && len(p.Tags) == 0
+	return p.Total == 0 &&
+		!p.Pinned &&
+		len(p.Nodes) == 0 &&
+		p.Zone == "" &&
+		len(p.Tags) == 0
 }
 
 // Allows reports whether a server may run the app.
 func (p Placement) Allows(node, zone string, tags map[string]string) bool {
-	if len(p.Nodes) > 0 && !slices.Contains(p.Nodes, node) || p.Zone != "" && p.Zone != zone {
+	if (len(p.Nodes) > 0 && !slices.Contains(p.Nodes, node)) ||
+		(p.Zone != "" && p.Zone != zone) {
 		return false
 	}
 	for k, v := range p.Tags {

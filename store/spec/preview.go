@@ -143,7 +143,9 @@ func (w Web) mergeHost(twin, plain string) Web {
 	for _, r := range w.Redirects {
 		from, path, _ := r.SplitFrom()
 		leadsToOther := strings.Contains(r.To, "://"+twin) || strings.Contains(r.To, "://"+plain)
-		if (from == twin || from == plain) && strings.Trim(path, "/") == "" && leadsToOther {
+		if (from == twin || from == plain) &&
+			strings.Trim(path, "/") == "" &&
+			leadsToOther {
 			continue
 		}
 		r.From = strings.Replace(r.From, twin, plain, 1)

@@ -90,7 +90,10 @@ func (a App) HasOwnUser() bool { return slices.Contains(a.Process.Typed, ownUser
 
 // RunsAsNode reports whether isolation decides on the app's user.
 func (a App) RunsAsNode() bool {
-	return !a.Stopped && a.Process.User == "" && !a.Process.ManagesCluster && a.Service.Connect == ""
+	return !a.Stopped &&
+		a.Process.User == "" &&
+		!a.Process.ManagesCluster &&
+		a.Service.Connect == ""
 }
 
 // InheritProtection returns the app with the record of old, its stored version. If there is none, the app is like those of its project.
@@ -105,7 +108,7 @@ func (c *Cluster) InheritProtection(app, old App) App {
 	}
 	known := p.NewHosts
 	p.NewHosts = slices.DeleteFunc(slices.Clone(app.Web.Hosts), func(host string) bool {
-		return p.IsNew || slices.Contains(old.Web.Hosts, host) && !slices.Contains(known, host)
+		return p.IsNew || (slices.Contains(old.Web.Hosts, host) && !slices.Contains(known, host))
 	})
 	return app.WithProtection(p)
 }

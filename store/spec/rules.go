@@ -77,7 +77,8 @@ func ParseHeaderRule(line string) (h HeaderRule, err error) {
 		return h, fmt.Errorf("%q is not a valid header like X-Frame-Options: DENY", clip(line))
 	case len(line) > MaxHeaderRuleBytes:
 		return h, fmt.Errorf("%s: %d bytes, at most %d are allowed", clip(h.Name), len(line), MaxHeaderRuleBytes)
-	case !passable(h.Value) || strings.ContainsFunc(h.Value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
+	case !passable(h.Value) ||
+		strings.ContainsFunc(h.Value, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }):
 		return h, fmt.Errorf("%s: the value holds a line break or another control character", clip(h.Name))
 	case h.Add && h.Value == "":
 		return h, fmt.Errorf("+%s: there is no value to add", clip(h.Name))
@@ -117,7 +118,9 @@ func validateHeaders(key string, lines []string, isRequest bool) error {
 		case err != nil:
 		case slices.Contains(framingHeaders(), lower) || strings.HasPrefix(lower, "meshnode-"):
 			err = fmt.Errorf("%s cannot be changed: the servers set it themselves", h.Name)
-		case lower == "host" && isRequest && (h.Value == "" || h.Add || strings.ContainsAny(h.Value, " /")):
+		case lower == "host" &&
+			isRequest &&
+			(h.Value == "" || h.Add || strings.ContainsAny(h.Value, " /")):
 			err = errors.New("Host: can only be set, to a name like shop.example.com")
 		case proxyVariable.MatchString(h.Value):
 			err = fmt.Errorf("%s: %s would be sent literally, because a value is plain text; apps get X-Real-IP, "+
@@ -174,7 +177,10 @@ func (r Rules) validate(key string) error {
 	}
 	for _, user := range slices.Sorted(maps.Keys(r.Users)) {
 		switch password := r.Users[user]; {
-		case user == "" || len(user) > maxHost || strings.Contains(user, ":") || !passable(user):
+		case user == "" ||
+			len(user) > maxHost ||
+			strings.Contains(user, ":") ||
+			!passable(user):
 			problems = append(problems, fmt.Errorf("%sbasic_auth: %q cannot be the name of a user", key, clip(user)))
 		case password == "" || len(password) > maxHost || !passable(password):
 			problems = append(problems, fmt.Errorf("%sbasic_auth: the password of %s must have 1 to %d bytes", key, clip(user), maxHost))
@@ -193,5 +199,7 @@ func (r Rules) validate(key string) error {
 
 func isErrorStatus(status string) bool {
 	n, err := strconv.Atoi(status)
-	return status == "4xx" || status == "5xx" || err == nil && n >= 400 && n <= 599
+	return status == "4xx" ||
+		status == "5xx" ||
+		(err == nil && n >= 400 && n <= 599)
 }

@@ -44,7 +44,7 @@ func (s Service) IsBuiltIn() bool {
 
 // HasOnePrimary reports whether the nodes pick one primary among the instances that pass the check. Redis Sentinels pick their own.
 func (s Service) HasOnePrimary() bool {
-	return s.OnePrimary || s.IsBuiltIn() && strings.Fields(s.Serves)[0] != sentinelCheck
+	return s.OnePrimary || (s.IsBuiltIn() && strings.Fields(s.Serves)[0] != sentinelCheck)
 }
 
 // IsZero reports whether no option is set.
@@ -70,14 +70,19 @@ func (s Service) Occupies(listen string, localIPs ...string) bool {
 		return isLoopback(host) || slices.Contains(localIPs, host)
 	}
 	usesLocalhost := host == "localhost" || listenHost == "localhost"
-	return host == listenHost || usesLocalhost && isLoopback(host) && isLoopback(listenHost)
+	return host == listenHost ||
+		(usesLocalhost && isLoopback(host) && isLoopback(listenHost))
 }
 
 // MayOccupy reports whether the program at Connect would conflict with the loopback address listen if it bound all interfaces.
 func (s Service) MayOccupy(listen string, localIPs ...string) bool {
 	host, port, _ := net.SplitHostPort(s.Connect)
 	listenHost, listenPort, err := net.SplitHostPort(listen)
-	return err == nil && port == listenPort && isLoopback(listenHost) && !isLoopback(host) && slices.Contains(localIPs, host)
+	return err == nil &&
+		port == listenPort &&
+		isLoopback(listenHost) &&
+		!isLoopback(host) &&
+		slices.Contains(localIPs, host)
 }
 
 func isAnyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
@@ -94,7 +99,10 @@ func (a App) validateService() error {
 		return nil
 	case a.Service.OnePrimary && a.Service.Serves == "":
 		return errors.New("one_primary: nothing tells which instance is the primary; add serves")
-	case a.Service.HasOnePrimary() && a.Service.Connect == "" && a.Placement.Total != 1 && (a.Placement.Total > 1 || a.Workers != 1):
+	case a.Service.HasOnePrimary() &&
+		a.Service.Connect == "" &&
+		a.Placement.Total != 1 &&
+		(a.Placement.Total > 1 || a.Workers != 1):
 		return errors.New("serves: each worker would be a primary of its own; run one, with total: 1")
 	case a.Service.Connect == "" && a.Mode != ModePort && a.Mode != ModeSocket:
 		return fmt.Errorf("%s: meshnode cannot reset the connections of a Node.js worker in mode %s; set mode: port", key, a.Mode)
@@ -106,7 +114,7 @@ func (a App) validateService() error {
 
 // validateServes checks the syntax of Serves. passable requires valid UTF-8 without NUL bytes.
 func (s Service) validateServes() error {
-	if !passable(s.Serves) || s.Serves != "" && strings.TrimSpace(s.Serves) == "" {
+	if !passable(s.Serves) || (s.Serves != "" && strings.TrimSpace(s.Serves) == "") {
 		return fmt.Errorf("serves: %q is neither a URL nor a command", clip(s.Serves))
 	}
 	if s.IsBuiltIn() {
@@ -133,7 +141,7 @@ func validateBuiltIn(words []string) error {
 			maxSentinels, sentinelCheck)
 	}
 	for i, addr := range words[2:] {
-		if _, ipErr := netip.ParseAddr(addr); ipErr != nil && !sentinelAddr.MatchString(addr) || slices.Contains(words[2:2+i], addr) {
+		if _, ipErr := netip.ParseAddr(addr); (ipErr != nil && !sentinelAddr.MatchString(addr)) || slices.Contains(words[2:2+i], addr) {
 			return fmt.Errorf("serves: %q is an invalid or repeated Sentinel; write each one once, as host or host:port, space-separated",
 				clip(addr))
 		}

@@ -37,7 +37,11 @@ type Source struct {
 
 // Equal reports whether two sources are identical.
 func (s Source) Equal(o Source) bool {
-	return slices.Equal(s.Origins, o.Origins) && s.Package == o.Package && s.File == o.File && s.Stage == o.Stage && s.MainApp == o.MainApp
+	return slices.Equal(s.Origins, o.Origins) &&
+		s.Package == o.Package &&
+		s.File == o.File &&
+		s.Stage == o.Stage &&
+		s.MainApp == o.MainApp
 }
 
 // Validate reports why a source cannot be stored.
@@ -157,5 +161,7 @@ func ShortName(project, app string) string {
 // MatchesName reports whether name refers to the app, by its actual, short or qualified name.
 func MatchesName(project, app, name string) bool {
 	short := ShortName(project, app)
-	return name == app || name == short || project != "" && name == QualifiedName(project, short)
+	return name == app ||
+		name == short ||
+		(project != "" && name == QualifiedName(project, short))
 }

@@ -60,10 +60,17 @@ func (a App) MayClaimStep(node string) bool {
 
 // IsJobWithoutClients tells a job from a server that is restarted on a schedule.
 func (a App) IsJobWithoutClients() bool {
-	return a.Job() && len(a.Addresses()) == 0 && !a.Web.IsSite() && !a.Web.IsHTTP()
+	return a.Job() &&
+		len(a.Addresses()) == 0 &&
+		!a.Web.IsSite() &&
+		!a.Web.IsHTTP()
 }
 
 // LooksLikeStep reports whether the app is configured like a program that runs once and serves no clients.
 func (a App) LooksLikeStep() bool {
-	return a.Restart.Off && !a.Job() && !a.Stopped && len(a.Listen) == 0 && !a.Web.IsHTTP()
+	return a.Restart.Off &&
+		!a.Job() &&
+		!a.Stopped &&
+		len(a.Listen) == 0 &&
+		!a.Web.IsHTTP()
 }

@@ -86,9 +86,19 @@ type Web struct {
 
 // IsZero reports whether no option is set.
 func (w Web) IsZero() bool {
-	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 &&
-		!w.HasRules() && w.Edge == Edge{} &&
-		!w.OwnPortClosed && !w.OwnPortOpen && len(w.Callers) == 0 && w.Assets.IsZero()
+	return w.Protocol == "" &&
+		len(w.Hosts) == 0 &&
+		len(w.Paths) == 0 &&
+		w.TLS == "" &&
+		w.Sticky == "" &&
+		w.Root == "" &&
+		w.MaxBody == 0 &&
+		!w.HasRules() &&
+		w.Edge == Edge{} &&
+		!w.OwnPortClosed &&
+		!w.OwnPortOpen &&
+		len(w.Callers) == 0 &&
+		w.Assets.IsZero()
 }
 
 // HasRules reports whether there are Rules, Locations or Redirects, or Paths that use "=" or "*".
@@ -115,7 +125,8 @@ func (w Web) RuleKeys() (out []string) {
 
 // IsHTTP reports whether the node parses the app's requests and balances each one separately.
 func (w Web) IsHTTP() bool {
-	return w.TLS != TLSPassthrough && (w.IsHTTPOnOwnPort() || w.Protocol == "" && len(w.Hosts)+len(w.Paths) > 0)
+	return w.TLS != TLSPassthrough &&
+		(w.IsHTTPOnOwnPort() || (w.Protocol == "" && len(w.Hosts)+len(w.Paths) > 0))
 }
 
 // Wildcard returns the wildcard name that covers host, by replacing its first label with "*".
@@ -193,7 +204,10 @@ func (w Web) validate() error {
 	}
 	for i, pattern := range w.Paths {
 		switch p, _ := parsePathPattern(pattern); {
-		case !strings.HasPrefix(p, "/") || strings.ContainsAny(p, "?#% ") || !passable(p) || strings.Contains(p, "//") ||
+		case !strings.HasPrefix(p, "/") ||
+			strings.ContainsAny(p, "?#% ") ||
+			!passable(p) ||
+			strings.Contains(p, "//") ||
 			slices.ContainsFunc(strings.Split(p, "/"), func(s string) bool { return s == "." || s == ".." }):
 			problems = append(problems, fmt.Errorf("web.paths: %q is not a path prefix like /api", clip(pattern)))
 		case slices.Contains(w.Paths[:i], pattern):

@@ -27,7 +27,10 @@ func runHAProxy(s *sim) *Results {
 		h.recent[c.Client]++
 		h.runAfter(time.Second, func() { h.recent[c.Client]-- })
 		place := len(h.queue)
-		for h.DelaysFast && !h.isFast(c) && place > 0 && h.isFast(h.queue[place-1]) {
+		for h.DelaysFast &&
+			!h.isFast(c) &&
+			place > 0 &&
+			h.isFast(h.queue[place-1]) {
 			place--
 		}
 		h.queue = slices.Insert(h.queue, place, c)
@@ -61,7 +64,10 @@ func (h *haproxy) pickWorker(c *call) int {
 		switch {
 		case h.MaxConn > 0 && h.open[i] >= h.MaxConn, h.isDown(i):
 		case h.Apart != "" && strings.HasPrefix(c.Path, h.Apart) != (h.workers[i].server == Servers-1):
-		case h.isSticky && home >= 0 && home != i && !h.isDown(home):
+		case h.isSticky &&
+			home >= 0 &&
+			home != i &&
+			!h.isDown(home):
 		case best < 0 || h.open[i] < h.open[best]:
 			best = i
 		}

@@ -137,7 +137,10 @@ func (s sitePlan) drawRequest(q Request, at time.Duration, r *rand.Rand) Request
 	if r.Float64() < s.tailShare {
 		q.Wait += s.tailTime
 	}
-	if q.Query > 0 && at >= s.slowAt && at < s.slowAt+s.slowFor && r.Float64() < s.slowShare {
+	if q.Query > 0 &&
+		at >= s.slowAt &&
+		at < s.slowAt+s.slowFor &&
+		r.Float64() < s.slowShare {
 		q.Wait += s.slowBy
 	}
 	q.At, q.Client, q.Host = at, 1+r.IntN(Clients), fmt.Sprintf("shop%d.test", r.IntN(s.hosts))

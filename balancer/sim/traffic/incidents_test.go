@@ -131,7 +131,10 @@ func TestVariantsOfIncidents(t *testing.T) {
 			r := c.runRequests()
 			good, trouble := r[During].SuccessRate(), r[Trouble].SuccessRate()
 			t.Logf("good %.3f, p95 %v, after %.3f, trouble %.3f", good, r[During].P95(), r[After].SuccessRate(), trouble)
-			if good < v.good || trouble < v.trouble || r[After].SuccessRate() < 0.99 || c.listConfined() != v.Confines {
+			if good < v.good ||
+				trouble < v.trouble ||
+				r[After].SuccessRate() < 0.99 ||
+				c.listConfined() != v.Confines {
 				t.Errorf("confined %q, want %q; want %.2f good and %.2f of the trouble", c.listConfined(), v.Confines, v.good, v.trouble)
 			}
 		})
@@ -156,7 +159,7 @@ func TestIncidentsWithALatencyTail(t *testing.T) {
 			}
 			good := results[During].SuccessRate()
 			t.Logf("good %.3f", good)
-			if good < 0.98 || in.IsHarmless && results[Trouble].SuccessRate() < 1 {
+			if good < 0.98 || (in.IsHarmless && results[Trouble].SuccessRate() < 1) {
 				t.Errorf("good %.3f, and %.3f of the trouble", good, results[Trouble].SuccessRate())
 			}
 		})

@@ -122,7 +122,7 @@ func (c *cluster) reportHarm(server int) {
 		}
 	}
 	for _, found := range c.pickers[server].ListConfined(c.wallTime()) {
-		c.blamesCrash = c.blamesCrash || c.confined[found.Key] == 0 && found.Harm == confine.Crashes
+		c.blamesCrash = c.blamesCrash || (c.confined[found.Key] == 0 && found.Harm == confine.Crashes)
 		c.confined[found.Key] = c.now
 	}
 }
@@ -216,7 +216,9 @@ func (x *exchange) pickTarget() {
 
 func (x *exchange) sendToWorker(r balancer.PickResult) {
 	r.Taken()
-	if x.receipt != nil && !x.isUngated && (x.wantsReceipt || x.attempt.HasWaited()) {
+	if x.receipt != nil &&
+		!x.isUngated &&
+		(x.wantsReceipt || x.attempt.HasWaited()) {
 		x.receipt(x.attempt.HasWaited())
 		x.receipt = nil
 	}

@@ -39,11 +39,15 @@ func TestScenariosMeetTheirGoals(t *testing.T) {
 				if missed := s.Goal.Check(ours.good, haproxy.good, ours.p95, haproxy.p95); missed != "" {
 					t.Errorf("%s: %+v, HAProxy %+v", missed, ours, haproxy)
 				}
-				fails := s.Fault == Errors || s.Fault == OneBad || s.Fault == Flaky || s.Fault == Recover
+				fails := s.Fault == Errors ||
+					s.Fault == OneBad ||
+					s.Fault == Flaky ||
+					s.Fault == Recover
 				if fails != (ours.suspects > 0) {
 					t.Errorf("%d suspects were named", ours.suspects)
 				}
-				if s.Fault == Recover && ours.faultyShare < 0.25 || (s.Fault == Errors || s.Fault == Flaky) && ours.faultyShare > 0.05 {
+				if (s.Fault == Recover && ours.faultyShare < 0.25) ||
+					((s.Fault == Errors || s.Fault == Flaky) && ours.faultyShare > 0.05) {
 					t.Errorf("the faulty server has %.2f of the answers in the end", ours.faultyShare)
 				}
 			})

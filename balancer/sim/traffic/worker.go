@@ -59,8 +59,10 @@ func newWorker(s *sim, i int) *worker {
 func (w *worker) hasFault(f Fault) bool { return w.server == Faulty && w.sim.scenario.Fault == f }
 
 func (w *worker) shouldFail() bool {
-	return w.hasFault(Errors) || w.hasFault(OneBad) && w.index == 0 || w.hasFault(Recover) && w.sim.now < RecoversAt ||
-		w.hasFault(Flaky) && w.sim.rng.Float64() < 0.3
+	return w.hasFault(Errors) ||
+		(w.hasFault(OneBad) && w.index == 0) ||
+		(w.hasFault(Recover) && w.sim.now < RecoversAt) ||
+		(w.hasFault(Flaky) && w.sim.rng.Float64() < 0.3)
 }
 
 func (w *worker) setTimeout(d time.Duration, do func() time.Duration) {

@@ -171,7 +171,7 @@ func (r *Request) checkTimeout() {
 	case state == stateOverdue && left > 0 && r.client.Answers(): // the peer is only short of CPU; a retry would add load
 		r.timer.Reset(r.timeout)
 	default:
-		expired = state == stateOverdue || state == stateQueued && left <= 0
+		expired = state == stateOverdue || (state == stateQueued && left <= 0)
 	}
 	r.mu.Unlock()
 	if slow {

@@ -42,7 +42,7 @@ func (w *waiters) remove(ch chan *stream) bool {
 }
 
 func (w *waiters) canTakeStream(idleCount int) bool {
-	return idleCount > 0 && len(w.withRequest) > 0 || idleCount > w.reserveSize()
+	return (idleCount > 0 && len(w.withRequest) > 0) || idleCount > w.reserveSize()
 }
 
 func (w *waiters) reserveSize() int {
@@ -68,7 +68,7 @@ func (w *waiters) popForStream(idle int) chan *stream {
 // popNext dequeues a waiter, alternating between the two lists. There must be at least one.
 func (w *waiters) popNext() chan *stream {
 	list := &w.withRequest
-	if len(w.withRequest) == 0 || w.silentNext && len(w.silent) > 0 {
+	if len(w.withRequest) == 0 || (w.silentNext && len(w.silent) > 0) {
 		list = &w.silent
 	}
 	w.silentNext = list == &w.withRequest

@@ -20,7 +20,11 @@ func TestDialLimitAdapts(t *testing.T) {
 	} {
 		d := dialLimit{dialing: 3, limit: c.limit, fastest: c.fastest}
 		d.dialEnded(c.took, fastDial, c.ok)
-		if d.limit != c.want || d.dialing != 2 || d.unreachable == c.ok || d.last != c.took || d.lastOpened.IsZero() == c.ok {
+		if d.limit != c.want ||
+			d.dialing != 2 ||
+			d.unreachable == c.ok ||
+			d.last != c.took ||
+			d.lastOpened.IsZero() == c.ok {
 			t.Errorf("%+v: got %+v", c, d)
 		}
 		if d.streamFreed(); d.unreachable || d.credit != 1 {
@@ -55,7 +59,10 @@ func TestReserveOfStreamsExpires(t *testing.T) {
 		request := make(chan *stream)
 		w.add(make(chan *stream), false)
 		w.add(request, true)
-		if w.canTakeStream(0) || !w.canTakeStream(1) || w.hasOnlySilent() || w.popForStream(reservedStreams) != request {
+		if w.canTakeStream(0) ||
+			!w.canTakeStream(1) ||
+			w.hasOnlySilent() ||
+			w.popForStream(reservedStreams) != request {
 			t.Error("the reserve does not go to the client with a request")
 		}
 		time.Sleep(reserveTime - time.Nanosecond)

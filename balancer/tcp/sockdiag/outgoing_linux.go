@@ -149,8 +149,12 @@ func (d *WaitDetector) FilterWaiting(all []Outgoing) (waiting []Outgoing) {
 		}
 		s.sent, s.bareAcks = c.Sent, c.BareAcks
 		next[c.Cookie] = s
-		slowPeer := c.Received == 0 || c.Unacked > 0 || c.SinceAck < c.SinceReceived || s.newSent > 0 && s.newAcks >= s.newSent
-		if c.Sent > 0 && (c.SinceSent < c.SinceReceived || c.SinceSent == c.SinceReceived && slowPeer) {
+		slowPeer := c.Received == 0 ||
+			c.Unacked > 0 ||
+			c.SinceAck < c.SinceReceived ||
+			(s.newSent > 0 && s.newAcks >= s.newSent)
+		if c.Sent > 0 &&
+			(c.SinceSent < c.SinceReceived || (c.SinceSent == c.SinceReceived && slowPeer)) {
 			waiting = append(waiting, c)
 		}
 	}

@@ -52,7 +52,7 @@ type Fill struct {
 // BeginFill returns nil if the store has no time or room for the page. request has the headers that the worker got.
 func (p *Pages) BeginFill(t Ticket, pg Page, request []http1.Header) *Fill {
 	key := string(appendVaried(slices.Clip(pg.Key), pg.Vary, request))
-	if p.fills.Add(1) > maxLoads || t.shelf.peek(key) == nil && !p.store.mayLoad(t.shelf) {
+	if p.fills.Add(1) > maxLoads || (t.shelf.peek(key) == nil && !p.store.mayLoad(t.shelf)) {
 		p.fills.Add(-1)
 		p.store.counts.refused.Add(1)
 		return nil

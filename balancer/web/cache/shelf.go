@@ -71,7 +71,9 @@ func (sh *Shelf) Load(key string, load Loader) <-chan struct{} {
 		return done
 	}
 	known := sh.peek(key)
-	if sh.isClosed || len(sh.loads) >= maxLoads || known == nil && !sh.store.mayLoad(sh) {
+	if sh.isClosed ||
+		len(sh.loads) >= maxLoads ||
+		(known == nil && !sh.store.mayLoad(sh)) {
 		sh.store.counts.refused.Add(1)
 		return nil
 	}

@@ -84,12 +84,15 @@ func (d *ChunkDecoder) parseFramingByte(c byte) bool {
 		if c == ';' {
 			d.state = inExtension
 		}
-		return (c == ';' || c == ' ' || c == '\t') && d.lineLen <= maxChunkLineBytes
+		return (c == ';' || c == ' ' || c == '\t') &&
+			d.lineLen <= maxChunkLineBytes
 	case inExtension:
 		switch {
 		case c == '\r':
 			d.state = inLineEnd
-		case c < ' ' && c != '\t' || c == 0x7f || d.lineLen > maxChunkLineBytes:
+		case (c < ' ' && c != '\t') ||
+			c == 0x7f ||
+			d.lineLen > maxChunkLineBytes:
 			return false
 		}
 	case inLineEnd:
@@ -149,7 +152,10 @@ func (d *ChunkDecoder) parseTrailers() ([]Header, *StatusError) {
 func (d *ChunkDecoder) Trailers(skip func(name []byte) bool) (out []byte) {
 	all, _ := d.parseTrailers()
 	for _, f := range all {
-		if (&Message{}).isHopByHop(f.Name) || Is(f.Name, "host") || Is(f.Name, "trailer") || skip != nil && skip(f.Name) {
+		if (&Message{}).isHopByHop(f.Name) ||
+			Is(f.Name, "host") ||
+			Is(f.Name, "trailer") ||
+			(skip != nil && skip(f.Name)) {
 			continue
 		}
 		out = appendHeader(out, f)

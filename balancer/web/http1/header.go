@@ -129,7 +129,7 @@ func hasNoControlChars(b []byte) bool {
 		}
 	}
 	for _, c := range b {
-		if c < ' ' && c != '\t' || c == 0x7f {
+		if (c < ' ' && c != '\t') || c == 0x7f {
 			return false
 		}
 	}
@@ -227,7 +227,8 @@ func (m *Message) parseFraming(isResponse, bodiless bool) *StatusError {
 			if !ok && isResponse {
 				n, ok = parseRepeatedLength(f.Value)
 			}
-			if !ok || hasLength && (!isResponse || n != m.Size) {
+			if !ok ||
+				(hasLength && (!isResponse || n != m.Size)) {
 				return badRequest("invalid or repeated Content-Length header")
 			}
 			hasLength, m.Size = true, n
@@ -264,7 +265,7 @@ func (m *Message) parseFraming(isResponse, bodiless bool) *StatusError {
 	if (wantsUpgrade || isResponse) && m.Minor > 0 {
 		m.Upgrade = protocol
 	}
-	m.Close = m.Close || m.Minor == 0 && !keepAlive
+	m.Close = m.Close || (m.Minor == 0 && !keepAlive)
 	return nil
 }
 
@@ -283,12 +284,20 @@ func (m *Message) HopByHopFilter() func(name []byte) bool {
 // isHopByHop reports whether a header applies only to this connection (RFC 9110, 7.6.1) or is regenerated when forwarding. Listing an
 // essential header, such as Host, in Connection does not remove it.
 func (m *Message) isHopByHop(name []byte) bool {
-	if Is(name, "connection") || Is(name, "keep-alive") || Is(name, "proxy-connection") || Is(name, "te") ||
-		Is(name, "upgrade") || Is(name, "transfer-encoding") || Is(name, "content-length") {
+	if Is(name, "connection") ||
+		Is(name, "keep-alive") ||
+		Is(name, "proxy-connection") ||
+		Is(name, "te") ||
+		Is(name, "upgrade") ||
+		Is(name, "transfer-encoding") ||
+		Is(name, "content-length") {
 		return true
 	}
 	for _, n := range m.hopByHop {
-		if bytes.EqualFold(n.Name, name) && !Is(name, "host") && !Is(name, "cookie") && !Is(name, "authorization") &&
+		if bytes.EqualFold(n.Name, name) &&
+			!Is(name, "host") &&
+			!Is(name, "cookie") &&
+			!Is(name, "authorization") &&
 			!Is(name, "content-type") {
 			return true
 		}

@@ -28,7 +28,7 @@ func TestHeadLimits(t *testing.T) {
 		if refusal == nil {
 			refusal = new(Request).Parse([]byte(c.head[:n]))
 		}
-		if (refusal == nil) != (c.want == 0) || refusal != nil && refusal.Status != c.want {
+		if (refusal == nil) != (c.want == 0) || (refusal != nil && refusal.Status != c.want) {
 			t.Errorf("%.60q of %d bytes: got %v, want the status %d", c.head, len(c.head), refusal, c.want)
 		}
 	}
@@ -69,7 +69,10 @@ func TestAnswerTellsOfItsConnection(t *testing.T) {
 		{"HTTP/1.0 200 |Content-Length: 1|Connection: keep-alive", 0, false, false},
 	} {
 		refusal := a.Parse([]byte(strings.ReplaceAll(c.head+"||", "|", "\r\n")), false)
-		if refusal != nil || a.IdleSeconds != c.hint || a.HasDate != c.dated || a.Close != c.ends {
+		if refusal != nil ||
+			a.IdleSeconds != c.hint ||
+			a.HasDate != c.dated ||
+			a.Close != c.ends {
 			t.Errorf("%+v: got %v, hint %d, dated %v, ends %v", c, refusal, a.IdleSeconds, a.HasDate, a.Close)
 		}
 	}

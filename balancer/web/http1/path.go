@@ -10,7 +10,10 @@ func NormalizePath(path, b []byte) []byte {
 	b = append(b, '/')
 	for i := 0; i < len(path); i++ {
 		c := path[i]
-		if c == '%' && i+2 < len(path) && isHex(path[i+1]) && isHex(path[i+2]) {
+		if c == '%' &&
+			i+2 < len(path) &&
+			isHex(path[i+1]) &&
+			isHex(path[i+2]) {
 			c = hexValue(path[i+1])<<4 | hexValue(path[i+2])
 			i += 2
 		}
@@ -29,7 +32,10 @@ func NormalizePath(path, b []byte) []byte {
 
 func isNormalized(path []byte) bool {
 	for i, c := range path {
-		if c == '%' || i > 0 && path[i-1] == '/' && (c == '/' || c == '.') {
+		if c == '%' ||
+			(i > 0 &&
+				path[i-1] == '/' &&
+				(c == '/' || c == '.')) {
 			return false
 		}
 	}
@@ -60,7 +66,10 @@ func endSegment(b []byte, start int) []byte {
 func Unescape(b, path []byte, shouldDecode func(byte) bool) []byte {
 	for i := 0; i < len(path); i++ {
 		c := path[i]
-		if c == '%' && i+2 < len(path) && isHex(path[i+1]) && isHex(path[i+2]) {
+		if c == '%' &&
+			i+2 < len(path) &&
+			isHex(path[i+1]) &&
+			isHex(path[i+2]) {
 			if d := hexValue(path[i+1])<<4 | hexValue(path[i+2]); shouldDecode == nil || shouldDecode(d) {
 				c, i = d, i+2
 			}

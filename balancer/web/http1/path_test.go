@@ -32,7 +32,8 @@ func FuzzPlain(f *testing.F) {
 			return // a literal percent sign
 		}
 		want := path.Clean(decoded)
-		if want != "/" && (strings.HasSuffix(decoded, "/") || strings.HasSuffix(decoded, "/.") || strings.HasSuffix(decoded, "/..")) {
+		if want != "/" &&
+			(strings.HasSuffix(decoded, "/") || strings.HasSuffix(decoded, "/.") || strings.HasSuffix(decoded, "/..")) {
 			want += "/"
 		}
 		if got != want {

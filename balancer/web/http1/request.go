@@ -48,7 +48,10 @@ func (r *Request) ParseWithLimit(b []byte, limit int) *StatusError {
 func carriesHTTP(protocol []byte) bool {
 	name, _, _ := bytes.Cut(protocol, []byte{'/'})
 	name, _, _ = bytes.Cut(name, []byte{'-'})
-	return Is(name, "h2c") || Is(name, "h2") || Is(name, "http") || Is(name, "tls")
+	return Is(name, "h2c") ||
+		Is(name, "h2") ||
+		Is(name, "http") ||
+		Is(name, "tls")
 }
 
 // IsUpgradeOffered reports whether every chosen Upgrade protocol was offered (RFC 9110, 7.8). A missing version matches all versions.
@@ -59,7 +62,9 @@ func IsUpgradeOffered(offered, chosen []byte) bool {
 		match := false
 		forEachListItem(offered, func(offer []byte) {
 			n, v, _ := bytes.Cut(offer, []byte{'/'})
-			match = match || bytes.EqualFold(n, name) && (len(v) == 0 || len(version) == 0 || bytes.EqualFold(v, version))
+			match = match ||
+				(bytes.EqualFold(n, name) &&
+					(len(v) == 0 || len(version) == 0 || bytes.EqualFold(v, version)))
 		})
 		if total++; match {
 			found++
@@ -76,7 +81,10 @@ func (r *Request) parseRequestLine(b []byte) *StatusError {
 		return badRequest("not a request of HTTP/1.1")
 	case bytes.ContainsFunc(method, unicode.IsLower): // workers disagree on whether "get" means GET
 		return badRequest("the method must be in upper case")
-	case len(version) == 8 && string(version[:7]) == "HTTP/1." && version[7] >= '0' && version[7] <= '9':
+	case len(version) == 8 &&
+		string(version[:7]) == "HTTP/1." &&
+		version[7] >= '0' &&
+		version[7] <= '9':
 		r.Minor = min(version[7]-'0', 1) // RFC 9110, 2.5
 	case len(version) == 8 && bytes.HasPrefix(version, []byte("HTTP/")):
 		return &StatusError{Status: 505, Reason: "this connection supports only HTTP/1.x"}
@@ -104,7 +112,7 @@ func (r *Request) parseRequestLine(b []byte) *StatusError {
 // parseAbsoluteTarget parses a target that is a full URL. Its host overrides the Host header (RFC 9112, 3.2.2).
 func (r *Request) parseAbsoluteTarget() *StatusError {
 	scheme, rest, ok := bytes.Cut(r.Target, []byte("://"))
-	if !ok || !Is(scheme, "http") && !Is(scheme, "https") {
+	if !ok || (!Is(scheme, "http") && !Is(scheme, "https")) {
 		return badRequest("the URL must start with /, http:// or https://")
 	}
 	hostEnd := bytes.IndexAny(rest, "/?")
@@ -181,7 +189,12 @@ func isValidHost(b []byte) bool {
 		}
 	}
 	for _, c := range name {
-		if !isTokenChar(c) && c < 0x80 || c == '%' || c == '|' || c == '^' || c == '`' || c == '#' {
+		if (!isTokenChar(c) && c < 0x80) ||
+			c == '%' ||
+			c == '|' ||
+			c == '^' ||
+			c == '`' ||
+			c == '#' {
 			return false
 		}
 	}
@@ -203,7 +216,11 @@ func isPortSuffix(b []byte) bool {
 	return true
 }
 
-func isHex(c byte) bool { return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F' }
+func isHex(c byte) bool {
+	return (c >= '0' && c <= '9') ||
+		(c >= 'a' && c <= 'f') ||
+		(c >= 'A' && c <= 'F')
+}
 
 // IsSafe reports whether the method changes nothing (RFC 9110, 9.2.1).
 func (r *Request) IsSafe() bool {

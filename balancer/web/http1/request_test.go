@@ -102,7 +102,11 @@ func FuzzRequest(f *testing.F) {
 		if refusal := again.Parse(out); refusal != nil {
 			t.Fatalf("%q becomes %q: %v", b[:n], out, refusal)
 		}
-		if !bytes.Equal(r.Method, again.Method) || !bytes.Equal(r.Target, again.Target) || !bytes.Equal(r.Host, again.Host) || r.Body != again.Body || r.Size != again.Size {
+		if !bytes.Equal(r.Method, again.Method) ||
+			!bytes.Equal(r.Target, again.Target) ||
+			!bytes.Equal(r.Host, again.Host) ||
+			r.Body != again.Body ||
+			r.Size != again.Size {
 			t.Fatalf("%q becomes %q", b[:n], out)
 		}
 	})
@@ -126,7 +130,10 @@ func FuzzChunks(f *testing.F) {
 			bad = reason != nil
 			rest = rest[len(part)-len(left):]
 		}
-		if bad != (refusal != nil) || ended != done || refusal == nil && !bytes.Equal(got, data) || done && !bytes.Equal(rest, after) {
+		if bad != (refusal != nil) ||
+			ended != done ||
+			(refusal == nil && !bytes.Equal(got, data)) ||
+			(done && !bytes.Equal(rest, after)) {
 			t.Fatalf("%q: %q %v %v at once, %q %v %v in steps of %d", b, data, done, refusal, got, ended, bad, step)
 		}
 	})

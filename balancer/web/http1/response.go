@@ -22,8 +22,13 @@ func (r *Response) Parse(b []byte, isHead bool) *StatusError {
 	first := bytes.IndexByte(b, '\n')
 	line := b[:first-1]
 	switch {
-	case len(line) < 12 || string(line[:7]) != "HTTP/1." || line[8] != ' ' || line[7] < '0' || line[7] > '9' ||
-		len(line) > 12 && line[12] != ' ' || !hasNoControlChars(line):
+	case len(line) < 12 ||
+		string(line[:7]) != "HTTP/1." ||
+		line[8] != ' ' ||
+		line[7] < '0' ||
+		line[7] > '9' ||
+		(len(line) > 12 && line[12] != ' ') ||
+		!hasNoControlChars(line):
 		return &StatusError{Status: 502, Reason: "the worker does not speak HTTP/1.1"}
 	}
 	r.Minor = min(line[7]-'0', 1)
@@ -40,7 +45,10 @@ func (r *Response) Parse(b []byte, isHead bool) *StatusError {
 		r.Reason = line[13:]
 	}
 	var err *StatusError
-	bodiless := isHead || r.Status < 200 || r.Status == 204 || r.Status == 304
+	bodiless := isHead ||
+		r.Status < 200 ||
+		r.Status == 204 ||
+		r.Status == 304
 	if r.Headers, err = parseHeaders(b[first+1:], r.Headers, MaxHeaderBytes, true); err == nil {
 		err = r.parseFraming(true, bodiless)
 	}

@@ -13,7 +13,7 @@ func TestTextFindsEachControlCharacter(t *testing.T) {
 			for at := range 19 {
 				b := bytes.Repeat([]byte{filler}, 19)
 				b[at] = byte(c)
-				if want := c == '\t' || c >= ' ' && c != 0x7f; hasNoControlChars(b) != want {
+				if want := c == '\t' || (c >= ' ' && c != 0x7f); hasNoControlChars(b) != want {
 					t.Fatalf("text(%q) is %v", b, !want)
 				}
 			}

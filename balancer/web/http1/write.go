@@ -11,7 +11,10 @@ func (r *Request) Append(b []byte, skip func(name []byte) bool, appendExtra func
 	b = append(append(b, r.Target...), " HTTP/1.1\r\nHost: "...)
 	b = append(append(b, r.Host...), '\r', '\n')
 	for _, f := range r.Headers {
-		if r.isHopByHop(f.Name) || Is(f.Name, "host") || !r.KeepUnderscores && bytes.IndexByte(f.Name, '_') >= 0 || skip(f.Name) {
+		if r.isHopByHop(f.Name) ||
+			Is(f.Name, "host") ||
+			(!r.KeepUnderscores && bytes.IndexByte(f.Name, '_') >= 0) ||
+			skip(f.Name) {
 			continue
 		}
 		if r.Minor == 0 && Is(f.Name, "expect") { // ignored in HTTP/1.0, but the worker sees HTTP/1.1 (RFC 9110, 10.1.1)
@@ -49,7 +52,7 @@ func (r *Response) Append(b []byte, minor byte, closing bool, appendExtra func([
 	default:
 		b = r.appendFraming(b)
 	}
-	if r.Status == 101 || r.Status == 426 && r.Upgrade != nil { // RFC 9110, 7.8
+	if r.Status == 101 || (r.Status == 426 && r.Upgrade != nil) { // RFC 9110, 7.8
 		b = append(append(append(b, "Connection: Upgrade\r\nUpgrade: "...), r.Upgrade...), '\r', '\n')
 	}
 	switch {

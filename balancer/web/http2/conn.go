@@ -231,7 +231,9 @@ func (c *Conn) finishShutdown() {
 // Done reports whether a graceful shutdown is complete. A client must have received everything by then: its next
 // WINDOW_UPDATE to a closed socket would make the kernel discard the rest.
 func (c *Conn) Done() bool {
-	return c.state == connDraining && len(c.streams) == 0 && (!c.isServer() || !c.wire.Full() && c.wire.Unsent() == 0)
+	return c.state == connDraining &&
+		len(c.streams) == 0 &&
+		(!c.isServer() || (!c.wire.Full() && c.wire.Unsent() == 0))
 }
 
 // Err returns the error that ended the connection, or nil. After an error the caller must call Close.

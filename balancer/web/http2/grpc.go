@@ -27,7 +27,8 @@ const deadlinePassed = "the deadline has passed"
 // IsGRPC reports whether a content type is that of gRPC. It excludes gRPC-Web, which is ordinary HTTP.
 func IsGRPC(contentType string) bool {
 	rest, ok := strings.CutPrefix(contentType, "application/grpc")
-	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
+	return ok &&
+		(rest == "" || rest[0] == '+' || rest[0] == ';')
 }
 
 // grpcCode follows gRPC's "HTTP to gRPC Status Code Mapping". For 413, 431 and 504 we know the exact cause.

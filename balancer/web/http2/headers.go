@@ -158,7 +158,9 @@ func (h *decodedHeaders) isValidRequest() bool {
 	case p.method == "CONNECT" && p.protocol == "":
 		return p.scheme == "" && p.path == "" && p.authority != ""
 	default:
-		return (p.protocol == "" || p.method == "CONNECT") && p.scheme != "" && (strings.HasPrefix(p.path, "/") || p.path == "*")
+		return (p.protocol == "" || p.method == "CONNECT") &&
+			p.scheme != "" &&
+			(strings.HasPrefix(p.path, "/") || p.path == "*")
 	}
 }
 
@@ -277,7 +279,10 @@ func (s *Stream) receiveRequest(h *decodedHeaders, endStream bool) {
 
 func (s *Stream) receiveResponse(h *decodedHeaders, endStream bool) {
 	status, text := h.pseudo.status, s.conn.loop.ensureBuffer(&s.in.text)
-	if len(status) != 3 || h.pseudo != (pseudoHeaders{status: status}) || status == "101" || status[0] == '1' && endStream ||
+	if len(status) != 3 ||
+		h.pseudo != (pseudoHeaders{status: status}) ||
+		status == "101" ||
+		(status[0] == '1' && endStream) ||
 		text.Len() > http1.MaxHeaderBytes {
 		s.resetWithPenalty(codeProtocol)
 		return

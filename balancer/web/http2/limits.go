@@ -140,10 +140,13 @@ func (c *Conn) Tick(idle time.Duration) {
 			stalled++
 		}
 	}
-	b.hasGRPCCalls = b.hasGRPCCalls && (calls || c.wire.Full() || c.wire.Unsent() > 0)
+	b.hasGRPCCalls = b.hasGRPCCalls &&
+		(calls || c.wire.Full() || c.wire.Unsent() > 0)
 	b.checkProgress(c, now, stalled)
 	switch {
-	case c.isServer() && (!c.in.gotSettings || c.in.headers.stream != 0) && now-c.in.since >= headerTimeout:
+	case c.isServer() &&
+		(!c.in.gotSettings || c.in.headers.stream != 0) &&
+		now-c.in.since >= headerTimeout:
 		c.failWithGoAway(codeProtocol, "the preface or a header block did not arrive in time")
 	case c.state == connGoingAway && now-b.goAwaySent >= pingTimeout && !c.wire.Full():
 		c.finishShutdown()
@@ -157,7 +160,10 @@ func (c *Conn) Tick(idle time.Duration) {
 
 // checkProgress fails the connection if the client has stopped reading. stalled is the number of responses blocked on a window.
 func (b *budget) checkProgress(c *Conn, now time.Duration, stalled int) {
-	if !c.isServer() || stalled == 0 && (b.hasGRPCCalls || !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)) {
+	if !c.isServer() ||
+		(stalled == 0 &&
+			(b.hasGRPCCalls ||
+				(!c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)))) {
 		b.lastProgress = now
 		return
 	}
@@ -187,7 +193,8 @@ func (s *Stream) checkTimeouts(now time.Duration) (stalled bool) {
 		s.sendReset(codeNoError)
 	case s.out.phase < phaseEnding && s.isExpired():
 		s.Close(true)
-	case s.out.pending == nil || s.out.longLived && (s.state == streamAttached || s.kind == kindGRPC):
+	case s.out.pending == nil ||
+		(s.out.longLived && (s.state == streamAttached || s.kind == kindGRPC)):
 	case s.out.window <= 0 && waited >= stallTimeout:
 		s.sendReset(codeCancel)
 	default:

@@ -90,7 +90,9 @@ func (c *Conn) validateFrame(f frame) (code uint32, reason string) {
 		return codeProtocol, "frame on the wrong stream"
 	case !hasValidSize(f):
 		return codeFrameSize, "frame of the wrong size"
-	case (f.kind == frameData || f.kind == frameReset || f.kind == frameWindowUpdate) && f.stream != 0 && c.isUnopenedStream(f.stream):
+	case (f.kind == frameData || f.kind == frameReset || f.kind == frameWindowUpdate) &&
+		f.stream != 0 &&
+		c.isUnopenedStream(f.stream):
 		return codeProtocol, "frame on an idle stream"
 	}
 	return codeNoError, ""

@@ -237,7 +237,8 @@ func (s *Stream) SendWindow() int { return int(min(s.out.window, s.conn.out.wind
 
 // Full reports whether the handler should stop writing. If so, its Ready method is called when it can continue.
 func (s *Stream) Full() bool {
-	full := s.out.phase != phaseEnded && (s.out.pending != nil || s.conn.wire.Full() || s.conn.isOverMemoryLimit())
+	full := s.out.phase != phaseEnded &&
+		(s.out.pending != nil || s.conn.wire.Full() || s.conn.isOverMemoryLimit())
 	if full {
 		s.markBlocked()
 	}

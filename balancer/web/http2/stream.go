@@ -92,7 +92,7 @@ func (c *Conn) newStream(id uint32) *Stream {
 // receiveBody buffers body data. It enforces Content-Length, because a mismatch could smuggle a request (RFC 9113, 8.1.1).
 func (s *Stream) receiveBody(data []byte, last bool) {
 	if s.in.remaining >= 0 {
-		if s.in.remaining -= int64(len(data)); s.in.remaining < 0 || last && s.in.remaining > 0 {
+		if s.in.remaining -= int64(len(data)); s.in.remaining < 0 || (last && s.in.remaining > 0) {
 			s.resetWithPenalty(codeProtocol)
 			return
 		}
@@ -128,7 +128,8 @@ func (s *Stream) markReady() {
 
 // shouldDefer reports whether a new request has to wait. A client that is not reading must not trigger more responses.
 func (b *budget) shouldDefer(s *Stream) bool {
-	return s.state == streamNew && (s.conn.wire.Full() || s.out.window < smallWindow && b.starved >= maxStarved)
+	return s.state == streamNew &&
+		(s.conn.wire.Full() || (s.out.window < smallWindow && b.starved >= maxStarved))
 }
 
 func (s *Stream) callHandler() {

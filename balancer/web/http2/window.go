@@ -6,7 +6,9 @@ import "time"
 // grows while the handler keeps up.
 func (in *inbound) updateWindow(c *Conn, id uint32) {
 	now, unread := c.loop.Now(), in.unreadBytes()
-	if in.phase != phaseBody || in.windowSize-in.window-unread < in.windowSize/4 || in.remaining >= 0 && 2*in.remaining < int64(in.window) {
+	if in.phase != phaseBody ||
+		in.windowSize-in.window-unread < in.windowSize/4 ||
+		(in.remaining >= 0 && 2*in.remaining < int64(in.window)) {
 		return
 	}
 	if unread < smallWindow && now-in.lastUpdate < time.Second && !in.fixedWindow {
@@ -19,7 +21,11 @@ func (in *inbound) updateWindow(c *Conn, id uint32) {
 // discardBody opens the window so that a client can finish uploading after the response is complete; Java and httpx read the response only
 // then. The window can be large because the data is discarded.
 func (in *inbound) discardBody(s *Stream) {
-	if in.window >= defaultWindow/2 || in.phase != phaseBody || !s.conn.isServer() || s.conn.streams[s.id] == nil || !s.canFinishUpload() {
+	if in.window >= defaultWindow/2 ||
+		in.phase != phaseBody ||
+		!s.conn.isServer() ||
+		s.conn.streams[s.id] == nil ||
+		!s.canFinishUpload() {
 		return
 	}
 	s.conn.sendUint32Frame(frameWindowUpdate, s.id, uint32(maxWindow-in.window))

@@ -37,7 +37,10 @@ func (c *Conn) CanTakeRequest(headers []byte) bool {
 	}
 	const extraPseudoHeaders = 3 // the request line counts as one, but becomes four
 	size := len(headers) + fieldOverhead*(bytes.Count(headers, []byte{'\n'})+extraPseudoHeaders)
-	return !c.worker.hasRiskyHeaders && !c.out.limits.mayExceedLimit(size) && c.worker.stalled == 0 && c.budget.pendingBytes == 0
+	return !c.worker.hasRiskyHeaders &&
+		!c.out.limits.mayExceedLimit(size) &&
+		c.worker.stalled == 0 &&
+		c.budget.pendingBytes == 0
 }
 
 // mayExceedLimit reports whether a header list may exceed an unannounced limit, so that the worker closes the whole connection.
@@ -78,7 +81,10 @@ func (s *Stream) refuseLargeHeaders() {
 
 // injectStatus supplies a gRPC status for a call that the worker ended without one. Trailers carry it, even through another node.
 func (s *Stream) injectStatus(code, message string) {
-	if s.conn.isServer() || s.kind != kindGRPC || s.in.phase == phaseEnded || s.state != streamAttached {
+	if s.conn.isServer() ||
+		s.kind != kindGRPC ||
+		s.in.phase == phaseEnded ||
+		s.state != streamAttached {
 		return
 	}
 	if s.isExpired() { // a worker resets a call at its deadline

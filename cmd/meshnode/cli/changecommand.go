@@ -34,7 +34,9 @@ func changeVerb() verb {
 			var sharedEnv []string
 			declareSharedEnv(fs, &sharedEnv)
 			return func(ctx context.Context, c *console, in input) error {
-				if len(in.args) != 1 || in.after != nil || flags.IsEmpty() && len(sharedEnv) == 0 {
+				if len(in.args) != 1 ||
+					in.after != nil ||
+					(flags.IsEmpty() && len(sharedEnv) == 0) {
 					return usagef("give one project or app, and what to change: meshnode change shop -env LOG_LEVEL=debug")
 				}
 				return f.with(c, func(client *api.Client) error {

@@ -104,7 +104,7 @@ func (c *console) listCompletions(ctx context.Context, typed []string) string {
 		for _, row := range flagRows(fs, flagNames(fs)) {
 			found = append(found, completion{row.name, row.usage})
 		}
-	case len(typed) == 1 || v.name == "help" && len(typed) == 2:
+	case len(typed) == 1 || (v.name == "help" && len(typed) == 2):
 		for _, v := range verbs() {
 			found = append(found, completion{v.name, v.brief})
 		}

@@ -136,7 +136,9 @@ func TestManPage(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(page) {
-		if strings.HasPrefix(line, "'") || strings.HasPrefix(line, ".") && !strings.Contains(" .TH .SH .SS .TP .PP .B .I .br .nf .fi ", " "+strings.Fields(line)[0]+" ") {
+		if strings.HasPrefix(line, "'") ||
+			(strings.HasPrefix(line, ".") &&
+				!strings.Contains(" .TH .SH .SS .TP .PP .B .I .br .nf .fi ", " "+strings.Fields(line)[0]+" ")) {
 			t.Errorf("man reads a command: %s", line)
 		}
 	}

@@ -75,7 +75,12 @@ func TestContexts(t *testing.T) {
 	}
 	term.expect(t, "context use test", exitDone, "test is in use\n", "")
 	var all []contextInfo
-	if term.run(t, "context list -json"); json.Unmarshal(term.out.Bytes(), &all) != nil || len(all) != 2 || all[0].InUse || !all[1].InUse || all[1].Expired || all[1].Expires.Year() != 2999 {
+	if term.run(t, "context list -json"); json.Unmarshal(term.out.Bytes(), &all) != nil ||
+		len(all) != 2 ||
+		all[0].InUse ||
+		!all[1].InUse ||
+		all[1].Expired ||
+		all[1].Expires.Year() != 2999 {
 		t.Errorf("%s", term.out)
 	}
 	err = filepath.WalkDir(term.places.contexts.Folder, func(path string, d fs.DirEntry, err error) error {
@@ -178,7 +183,7 @@ func TestWhichClusterIsMeant(t *testing.T) {
 			} else if r != nil {
 				got = r.name
 			}
-			if c.want == "" && got != "" || !strings.Contains(got, c.want) {
+			if (c.want == "" && got != "") || !strings.Contains(got, c.want) {
 				t.Errorf("server %t, %+v, %s: got %q, want %q", server, c.t, c.environ, got, c.want)
 			}
 		}

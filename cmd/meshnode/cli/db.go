@@ -136,7 +136,7 @@ func (d *dbCommand) checkArguments(action string, args []string) error {
 		return usagef("choose postgres or redis; for other databases, see connect in: meshnode help start")
 	case action == "upgrade" && d.request.Engine == spec.Redis:
 		return usagef("Redis follows its package by itself")
-	case len(args) > 1 || len(args) > 0 && !takesOne:
+	case len(args) > 1 || (len(args) > 0 && !takesOne):
 		return usagef("%q is one argument too many; a project is named with -project", args[len(args)-1])
 	case len(args) == 1 && d.arg == "", len(d.after) > 0 && action != "shell":
 		return usagef("an argument is empty, or follows --")
@@ -153,23 +153,31 @@ func (d *dbCommand) checkFlags(action string) error {
 		return usagef("-read-only is for url and shell")
 	case !d.at.IsZero() && action != "restore" && action != "dump":
 		return usagef("-at is for restore and dump")
-	case !d.at.IsZero() && (d.request.Copy != "" || (action == "restore" && d.arg != "")):
+	case !d.at.IsZero() &&
+		(d.request.Copy != "" || (action == "restore" && d.arg != "")):
 		return usagef("give -at or a backup, not both; a time with a blank needs quotes")
 	case !d.at.IsZero() && d.request.Engine == spec.Redis:
 		return usagef("only PostgreSQL can be restored to a moment; for the backups of Redis, see: meshnode db list")
-	case d.isDryRun && (action != "restore" || (d.arg == "" && d.at.IsZero())):
+	case d.isDryRun &&
+		(action != "restore" || (d.arg == "" && d.at.IsZero())):
 		return usagef("-dry-run is for restore, with a file, a backup or -at")
 	case d.listsOffSite && action != "list":
 		return usagef("-off-site is for list")
-	case (d.request.Bucket != "" || d.keyFile != "") && action != "list" && action != "dump" && action != "restore":
+	case (d.request.Bucket != "" || d.keyFile != "") &&
+		action != "list" &&
+		action != "dump" &&
+		action != "restore":
 		return usagef("-bucket and -key-file are for list, dump and restore")
-	case d.extension != "" && (action != "create" || d.request.Engine != spec.Postgres || !spec.IsExtensionName(d.extension)):
+	case d.extension != "" &&
+		(action != "create" || d.request.Engine != spec.Postgres || !spec.IsExtensionName(d.extension)):
 		return usagef("-extension is for create postgres, with one name as in CREATE EXTENSION")
-	case d.Connections != 0 && (action != "create" || d.Connections < fewest || d.Connections > most):
+	case d.Connections != 0 &&
+		(action != "create" || d.Connections < fewest || d.Connections > most):
 		return usagef("-connections is for create, with a number from %d to %d", fewest, most)
 	case d.request.Copy != "" && action != "dump":
 		return usagef("-backup is for dump; to load a backup: meshnode db restore %s", api.ShellQuote(d.request.Copy))
-	case d.json && (action == "shell" || action == "dump" && d.arg == "-"):
+	case d.json &&
+		(action == "shell" || (action == "dump" && d.arg == "-")):
 		return usagef("this prints the database's own output, so leave out -json")
 	}
 	return nil
@@ -189,7 +197,10 @@ func (t *target) connectDatabases(ctx context.Context, c *console, client *api.C
 	command.Client, command.Progress = client, progressWriter{c}
 	command.Installers = sync.OnceValues(func() (database.Installers, error) {
 		saved, err := t.resolveContext(c)
-		if err != nil || saved == nil || !saved.UsesSSH() || saved.name == "" {
+		if err != nil ||
+			saved == nil ||
+			!saved.UsesSSH() ||
+			saved.name == "" {
 			return c.listLocalInstaller(ctx, client), err
 		}
 		cluster, err = c.openServers(ctx, saved.name, nil)

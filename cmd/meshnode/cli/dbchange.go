@@ -60,7 +60,10 @@ func (d *dbCommand) finish(ctx context.Context, before api.DatabaseResult, reloa
 	variable := before.Engine.Variable()
 	for _, other := range d.all {
 		isGone := other.State == api.DatabaseDown || other.State == api.DatabaseLost
-		if isGone && other.Project == before.Project && other.Engine != before.Engine && before.State != api.DatabaseIncomplete {
+		if isGone &&
+			other.Project == before.Project &&
+			other.Engine != before.Engine &&
+			before.State != api.DatabaseIncomplete {
 			reloads = false // they would fail without it
 			d.c.say("%s is %s too; next: %s", other.App, other.State, api.FormatDatabaseCommand("restore", other.DatabaseID))
 		}
@@ -82,7 +85,10 @@ func (d *dbCommand) finish(ctx context.Context, before api.DatabaseResult, reloa
 func (f *changeFlags) reloadUsers(ctx context.Context, c *console, client *api.Client, apps []spec.App, engine spec.Engine) {
 	var users []string
 	for _, app := range apps {
-		if !app.SetsVariable(engine.Variable()) && !app.Stopped && !app.Restart.Off && !app.IsFileServer() {
+		if !app.SetsVariable(engine.Variable()) &&
+			!app.Stopped &&
+			!app.Restart.Off &&
+			!app.IsFileServer() {
 			users = append(users, app.Name)
 		}
 	}
@@ -134,7 +140,9 @@ func (d *dbCommand) backUpProject(ctx context.Context) error {
 
 func (d *dbCommand) backUp(ctx context.Context) error {
 	status, err := api.Ask(ctx, d.Client, api.OpStatus, api.None{})
-	if err == nil && len(d.all) == 0 && (status.Settings[spec.SettingBackupBucket] == "" || len(status.Apps) == 0) {
+	if err == nil &&
+		len(d.all) == 0 &&
+		(status.Settings[spec.SettingBackupBucket] == "" || len(status.Apps) == 0) {
 		return api.Errorf(api.CodeNotFound, "see: meshnode help db", "there is nothing to back up")
 	}
 	if err == nil {

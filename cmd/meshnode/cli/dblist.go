@@ -40,8 +40,8 @@ func (d *dbCommand) list(ctx context.Context) error {
 		return d.listBucket(ctx)
 	}
 	shown := slices.DeleteFunc(d.all, func(one api.Database) bool {
-		return d.project != "" && one.Project != appfile.StagedName(d.project, d.stage) ||
-			d.request.Engine != "" && one.Engine != d.request.Engine
+		return (d.project != "" && one.Project != appfile.StagedName(d.project, d.stage)) ||
+			(d.request.Engine != "" && one.Engine != d.request.Engine)
 	})
 	d.addArchives(ctx, shown)
 	switch {

@@ -21,7 +21,10 @@ func (d *dbCommand) replicate(ctx context.Context) error {
 		return err
 	}
 	saved, err := d.resolveContext(d.c)
-	if err != nil || saved == nil || !saved.UsesSSH() || saved.name == "" {
+	if err != nil ||
+		saved == nil ||
+		!saved.UsesSSH() ||
+		saved.name == "" {
 		return cmp.Or(err, errors.New("this needs SSH logins to three servers; save them: meshnode server add LOGIN LOGIN LOGIN"))
 	}
 	cluster, err := d.c.openServers(ctx, saved.name, nil)
@@ -114,7 +117,10 @@ func (d *dbCommand) findPostgres(ctx context.Context, hasRedis bool) ([]api.Data
 	}
 	isOnOneServer := !slices.ContainsFunc(all, func(one api.Database) bool { return one.Node != all[0].Node })
 	switch {
-	case d.undoes && hasRedis && d.isForOneProject() && !d.hasReplicatedPostgres(ctx):
+	case d.undoes &&
+		hasRedis &&
+		d.isForOneProject() &&
+		!d.hasReplicatedPostgres(ctx):
 		return nil, nil
 	case d.undoes, state != nil && len(all) == 0:
 		return on(""), nil

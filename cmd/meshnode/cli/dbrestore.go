@@ -187,7 +187,8 @@ func (d *dbCommand) restore(ctx context.Context) error {
 		return err
 	}
 	if before.OwnURLFile != "" { // only a dump that was confirmed above has the apps' data
-		return d.finishBesideOwnURL(ctx, before, dump != nil && (hasData || d.yes || d.Force))
+		return d.finishBesideOwnURL(ctx, before, dump != nil &&
+			(hasData || d.yes || d.Force))
 	}
 	return d.finish(ctx, before, before.State != api.DatabaseUp || len(before.ListBackups()) == 0)
 }

@@ -118,7 +118,8 @@ func (f *deployFlags) parseCanary(value string) (err error) {
 	share, isPercent := strings.CutSuffix(value, "%")
 	n, err := strconv.Atoi(share)
 	switch {
-	case isPercent && (err != nil || n < 1 || n > 99):
+	case isPercent &&
+		(err != nil || n < 1 || n > 99):
 		return fmt.Errorf("%q is not a share from 1%% to 99%%", value)
 	case err != nil || n < 1:
 		return fmt.Errorf("%q is neither a number of servers nor a share of connections like 10%%", value)

@@ -178,7 +178,10 @@ func TestFlagsBesideAFilePersist(t *testing.T) {
 			t.Fatalf("%d, %v: exit code %d\n%s", i, args, code, term.errs)
 		}
 		app := f.started[0].App
-		if got := strings.Join(app.Bundle.SharedPaths, " "); app.Process.User != c.user || app.Namespace != c.namespace || got != c.shared && c.verb == "deploy" || app.Bundle.Build != c.command && c.verb == "deploy" {
+		if got := strings.Join(app.Bundle.SharedPaths, " "); app.Process.User != c.user ||
+			app.Namespace != c.namespace ||
+			(got != c.shared && c.verb == "deploy") ||
+			(app.Bundle.Build != c.command && c.verb == "deploy") {
 			t.Errorf("%d, %v: user %q, namespace %q, shared %q, build %q", i, args, app.Process.User, app.Namespace, got, app.Bundle.Build)
 		}
 	}

@@ -47,7 +47,8 @@ func doctorVerb() verb {
 				}
 				t.dataDir = fs.Lookup("data-dir").Value.String()
 				flagsGiven := hasNodeFlags(fs)
-				if t.context == "" && (flagsGiven || c.sets() && c.getenv("CONTEXT") == "") {
+				if t.context == "" &&
+					(flagsGiven || (c.sets() && c.getenv("CONTEXT") == "")) {
 					t.context = connect.NoContext // node flags and MESHNODE_* variables (c.sets) refer to this machine
 				}
 				d, err := t.runDiagnosis(ctx, c, nodeFlags, flagsGiven)
@@ -86,7 +87,10 @@ func (t *target) runDiagnosis(ctx context.Context, c *console, nodeFlags *config
 	})
 	var dial *connect.DialError
 	switch {
-	case local.HasNode && errors.As(err, &dial) && !dial.Remote && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)):
+	case local.HasNode &&
+		errors.As(err, &dial) &&
+		!dial.Remote &&
+		(errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)):
 	case errors.Is(err, context.DeadlineExceeded):
 		return d, fmt.Errorf("the node did not respond within %s: it is stuck or overloaded; check its log, and restart it", doctorTimeout)
 	default:

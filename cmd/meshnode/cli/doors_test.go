@@ -36,8 +36,8 @@ func TestPortHeldOnOneServer(t *testing.T) {
 			d := api.Description{App: spec.App{Name: "api", Listen: []string{":80"}}, Listeners: c.listeners}
 			term := online(t, &fakeNode{apps: map[string]api.Description{"api": d}, progress: []api.Progress{{Done: true, Nodes: c.on}}})
 			code := term.run(t, "scale api 1")
-			if c.want == "" && code != exitDone || c.want != "" &&
-				(code != exitFailed || !strings.Contains(term.errs.String(), "meshnode: api: runs, but "+c.want+retryHint)) {
+			if (c.want == "" && code != exitDone) || (c.want != "" &&
+				(code != exitFailed || !strings.Contains(term.errs.String(), "meshnode: api: runs, but "+c.want+retryHint))) {
 				t.Errorf("exit %d:\n%s", code, term.errs.String())
 			}
 		})

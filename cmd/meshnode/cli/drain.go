@@ -75,10 +75,16 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 			})
 		})
 	}
-	if err == nil && !undo && !f.detach && !undone {
+	if err == nil &&
+		!undo &&
+		!f.detach &&
+		!undone {
 		err = servers.AwaitHandOver(ctx, client, node)
 	}
-	if err == nil && !undo && !f.detach && !undone {
+	if err == nil &&
+		!undo &&
+		!f.detach &&
+		!undone {
 		err = awaitDNSExit(ctx, c, client, node)
 	}
 	switch {
@@ -108,7 +114,7 @@ func awaitDNSExit(ctx context.Context, c *console, client *api.Client, node stri
 		if err != nil || !m.InDNS {
 			return err
 		}
-		if m.NoVisitors == "" && time.Since(begun) > verdictTime || time.Since(begun) > limit {
+		if (m.NoVisitors == "" && time.Since(begun) > verdictTime) || time.Since(begun) > limit {
 			c.say("warning: DNS still leads to %s, because no other server can take its visitors; see: meshnode status", node)
 			return nil
 		}
@@ -127,9 +133,9 @@ func awaitDNSExit(ctx context.Context, c *console, client *api.Client, node stri
 func listLostPrimaries(node string, workers []api.WorkerStatus) (losses []string) {
 	here, elsewhere, standby := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
-		here[w.App] = here[w.App] || w.Node == node && w.Status == api.WorkerReady
-		elsewhere[w.App] = elsewhere[w.App] || w.Node != node && w.Status == api.WorkerReady
-		standby[w.App] = standby[w.App] || w.Node != node && w.Status == api.WorkerStandby
+		here[w.App] = here[w.App] || (w.Node == node && w.Status == api.WorkerReady)
+		elsewhere[w.App] = elsewhere[w.App] || (w.Node != node && w.Status == api.WorkerReady)
+		standby[w.App] = standby[w.App] || (w.Node != node && w.Status == api.WorkerStandby)
 	}
 	for _, app := range slices.Sorted(maps.Keys(here)) {
 		if here[app] && standby[app] && !elsewhere[app] {
@@ -182,7 +188,10 @@ func confirmLosses(c *console, losses []string, yes bool) bool {
 	for _, loss := range losses {
 		c.say("warning: %s", loss)
 	}
-	if len(losses) > 0 && c.typed && !yes && !c.confirm("Continue?") {
+	if len(losses) > 0 &&
+		c.typed &&
+		!yes &&
+		!c.confirm("Continue?") {
 		c.say("meshnode: nothing was changed")
 		return false
 	}
@@ -202,7 +211,10 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 			continue
 		}
 		// Without a cluster-wide Total, an app runs on every eligible server. A drain also sets NoWorkers.
-		runs := app.Placed[node] > 0 || app.Placement.Total == 0 && (!m.NoWorkers || m.Drained) && m.MayRun(app)
+		runs := app.Placed[node] > 0 ||
+			(app.Placement.Total == 0 &&
+				(!m.NoWorkers || m.Drained) &&
+				m.MayRun(app))
 		if runs {
 			paths[app.Bundle.Project] = append(paths[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}

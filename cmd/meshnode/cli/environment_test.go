@@ -37,13 +37,19 @@ func TestEnvironmentIsRemembered(t *testing.T) {
 	// A new app in the file gets the same environment as the others.
 	withFile(t, term, "more.json", strings.Replace(ecosystem, "autostart: false", "env: {A: 1}, env_production: {A: 3}", 1))
 	term.run(t, "apply more.json")
-	if len(f.started) != 1 || f.started[0].App.Name != "mailer" || f.started[0].App.Env["A"] != "3" || f.started[0].App.Process.Environment != "production" {
+	if len(f.started) != 1 ||
+		f.started[0].App.Name != "mailer" ||
+		f.started[0].App.Env["A"] != "3" ||
+		f.started[0].App.Process.Environment != "production" {
 		t.Errorf("%+v", f.started)
 	}
 	// An explicit -env overrides the remembered environment.
 	f.started = nil
 	term.run(t, "reload eco.json -only api -env default")
-	if len(f.started) != 1 || f.started[0].App.Env["A"] != "1" || f.started[0].App.Process.Environment != "" || strings.Contains(term.errs.String(), "warning") {
+	if len(f.started) != 1 ||
+		f.started[0].App.Env["A"] != "1" ||
+		f.started[0].App.Process.Environment != "" ||
+		strings.Contains(term.errs.String(), "warning") {
 		t.Errorf("%+v %s", f.started, term.errs)
 	}
 }

@@ -59,7 +59,11 @@ func tainted[T any](v T, r *rand.Rand) T {
 func TestTerminalObeysNothing(t *testing.T) {
 	sgr := regexp.MustCompile("\x1b\\[[0-9;]*m")
 	isControl := func(c rune) bool {
-		return c < ' ' && c != '\n' && c != '\t' || c >= 0x7f && c < 0xa0 || c >= 0x200e && c <= 0x200f || c >= 0x2028 && c <= 0x202e || c >= 0x2066 && c <= 0x2069
+		return (c < ' ' && c != '\n' && c != '\t') ||
+			(c >= 0x7f && c < 0xa0) ||
+			(c >= 0x200e && c <= 0x200f) ||
+			(c >= 0x2028 && c <= 0x202e) ||
+			(c >= 0x2066 && c <= 0x2069)
 	}
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 8 {
@@ -90,7 +94,7 @@ func TestTerminalObeysNothing(t *testing.T) {
 					if out+errs == "" {
 						t.Errorf("%s%s says nothing", verb, flag)
 					}
-					if verb == "logs api" || verb == "list" && colour {
+					if verb == "logs api" || (verb == "list" && colour) {
 						out = sgr.ReplaceAllString(out, "")
 					}
 					for _, text := range []string{out, errs} {

@@ -87,7 +87,7 @@ func TestLayouts(t *testing.T) {
 					t.Fatalf("%v: exit code %d\n%s", args, code, term.errs)
 				}
 				app := f.started[0].App
-				if got := strings.Join(app.Command, " "); got != c.command || c.folder != "" && app.Dir != c.folder {
+				if got := strings.Join(app.Command, " "); got != c.command || (c.folder != "" && app.Dir != c.folder) {
 					t.Errorf("%q in %s, want %q", got, app.Dir, c.command)
 				}
 				if got := strings.Join(app.Bundle.SharedPaths, " "); len(c.args) > 0 && c.args[0] == "-shared" && got != "apps/api/uploads" {
@@ -127,7 +127,9 @@ func TestNoAccidentalReplacement(t *testing.T) {
 		term.dir = filepath.Join(top, c.in)
 		term.errs.Reset()
 		code := term.execute(t.Context(), append([]string{"deploy", "-detach"}, c.args...))
-		if refused := len(f.started) == 0; refused != c.refused || refused != (code != exitDone) || refused && !strings.Contains(term.errs.String(), "there is an app server already, from "+c.from) {
+		if refused := len(f.started) == 0; refused != c.refused ||
+			refused != (code != exitDone) ||
+			(refused && !strings.Contains(term.errs.String(), "there is an app server already, from "+c.from)) {
 			t.Errorf("%+v: exit code %d\n%s", c, code, term.errs)
 		}
 	}
@@ -152,7 +154,8 @@ func TestDeployedFromHere(t *testing.T) {
 		f.started = nil
 		term.errs.Reset()
 		code := term.execute(t.Context(), append([]string{"deploy", "-detach"}, args...))
-		if want == "" && code != exitFailed || want != "" && (len(f.started) != 1 || f.started[0].App.Name != want) {
+		if (want == "" && code != exitFailed) ||
+			(want != "" && (len(f.started) != 1 || f.started[0].App.Name != want)) {
 			t.Errorf("%v: exit code %d, want %q\n%s", args, code, want, term.errs)
 		}
 	}

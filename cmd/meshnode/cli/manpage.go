@@ -27,7 +27,7 @@ func manPage(version string) string {
 		line(".SS ", escapeRoff(strings.TrimSpace("meshnode "+v.name+" "+v.args)))
 		line(escapeRoff(upperFirst(v.brief)), ".")
 		for i, helpLine := range v.more {
-			if strings.HasPrefix(helpLine, " ") || i > 0 && strings.HasPrefix(v.more[i-1], " ") {
+			if strings.HasPrefix(helpLine, " ") || (i > 0 && strings.HasPrefix(v.more[i-1], " ")) {
 				line(".br") // keep each indented example on its own line
 			}
 			line(escapeRoff(helpLine))

@@ -19,7 +19,10 @@ import (
 // warnOfDuplicateJobs warns of scheduled jobs that would run several times at once: on several servers, or once per CPU core.
 func warnOfDuplicateJobs(ctx context.Context, c *console, client *api.Client, apps []spec.App, remedy string) error {
 	jobs := slices.DeleteFunc(slices.Clone(apps), func(a spec.App) bool {
-		return a.Stopped || a.Restart.Cron == "" || !a.Restart.Off || a.Placement.Total > 0
+		return a.Stopped ||
+			a.Restart.Cron == "" ||
+			!a.Restart.Off ||
+			a.Placement.Total > 0
 	})
 	if len(jobs) == 0 {
 		return nil

@@ -93,7 +93,7 @@ func fillOptionalValues(fs *flag.FlagSet, args []string) []string {
 		if arg == "--" {
 			break
 		}
-		noValue := i+1 == len(args) || len(args[i+1]) > 1 && args[i+1][0] == '-'
+		noValue := i+1 == len(args) || (len(args[i+1]) > 1 && args[i+1][0] == '-')
 		if noValue && slices.Contains([]string{"-l", "-log", "--log", "-filter-env", "--filter-env"}, arg) {
 			args[i] += "="
 		}

@@ -58,7 +58,10 @@ func TestFlagsOfPM2BesideAFile(t *testing.T) {
 		t.Fatalf("%d %s", code, term.errs)
 	}
 	a := f.started[0].App
-	if a.Namespace != "shop" || !slices.Equal(a.Restart.Watch, []string{term.dir}) || !slices.Equal(a.Restart.IgnoreWatch, []string{"tmp"}) || a.Workers != 2 {
+	if a.Namespace != "shop" ||
+		!slices.Equal(a.Restart.Watch, []string{term.dir}) ||
+		!slices.Equal(a.Restart.IgnoreWatch, []string{"tmp"}) ||
+		a.Workers != 2 {
 		t.Errorf("%+v", a)
 	}
 	if !strings.Contains(term.errs.String(), "warning: -i is ignored, as in PM2; set it in eco.json\n") {
@@ -77,7 +80,10 @@ func TestSeveralScriptsAndForkMode(t *testing.T) {
 		t.Fatal(err)
 	}
 	term.run(t, "start server.js app.cjs -x -i 1")
-	if len(f.started) != 2 || f.started[1].App.Name != "app" || !f.started[0].App.Process.Fork || f.started[0].App.Order != spec.OrderStopFirst {
+	if len(f.started) != 2 ||
+		f.started[1].App.Name != "app" ||
+		!f.started[0].App.Process.Fork ||
+		f.started[0].App.Order != spec.OrderStopFirst {
 		t.Errorf("%+v %s", f.started, term.errs)
 	}
 	f.started = nil

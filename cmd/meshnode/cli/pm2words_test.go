@@ -33,7 +33,8 @@ func TestWordsOfPM2(t *testing.T) {
 			t.Errorf("%s: %s", word, message)
 		}
 		for _, named := range suggestedCommand.FindAllStringSubmatch(strings.TrimPrefix(message, "meshnode: "), -1) {
-			if _, ok := findVerb(named[1]); slices.Contains(ending(), named[1]) || !ok && !slices.Contains([]string{"serves", "copies"}, named[1]) {
+			if _, ok := findVerb(named[1]); slices.Contains(ending(), named[1]) ||
+				(!ok && !slices.Contains([]string{"serves", "copies"}, named[1])) {
 				t.Errorf("%s leads to %s: %s", word, named[1], message)
 			}
 		}
@@ -66,7 +67,7 @@ func TestSlipsEndNothing(t *testing.T) {
 	}
 	for word, want := range map[string]string{"stpo": "to see what stop does: meshnode help stop",
 		"delet": "to see what delete does: meshnode help delete", "rec": "", "sop": "meshnode help stop", "strt": "did you mean start?"} {
-		if err := offline(t).unknownVerb(word); !strings.Contains(err.Error(), want) || want == "" && strings.Contains(err.Error(), ";") {
+		if err := offline(t).unknownVerb(word); !strings.Contains(err.Error(), want) || (want == "" && strings.Contains(err.Error(), ";")) {
 			t.Errorf("%s: %v", word, err)
 		}
 	}

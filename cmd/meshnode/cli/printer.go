@@ -58,7 +58,10 @@ func (p *printer) Outcome(o rollout.Outcome, failure error) error {
 
 func (f *changeFlags) newRunner(ctx context.Context, c *console, client *api.Client, messages wording) *rollout.Runner {
 	p := &printer{console: c, wording: messages, json: f.json, explainRefusal: func(app string) { printAppWarnings(ctx, c, client, app) },
-		table: progressView{console: c, redraws: c.typed && c.colour && c.width > 0 && !f.json, announced: make(map[string]bool)}}
+		table: progressView{console: c, redraws: c.typed &&
+			c.colour &&
+			c.width > 0 &&
+			!f.json, announced: make(map[string]bool)}}
 	return &rollout.Runner{Client: client, Observer: p, WarnedOfOwnPort: c.warnedOfOwnPort, Limits: rollout.Limits{Detach: f.detach,
 		Wait: f.wait, MinWait: c.poll, Settle: f.settle, SettleGiven: f.settleGiven, Parallel: f.parallel}}
 }
@@ -68,7 +71,10 @@ func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Cli
 	plan.SkipTrial = f.skipTrial
 	r.Apply(ctx, plan)
 	err := f.finishRollout(ctx, c, r)
-	if err == nil && plan.Project != "" && !f.json && !f.detach {
+	if err == nil &&
+		plan.Project != "" &&
+		!f.json &&
+		!f.detach {
 		return printSiteURLs(ctx, c, client, plan)
 	}
 	return err

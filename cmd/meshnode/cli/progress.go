@@ -79,7 +79,8 @@ func formatItemProgress(item api.DeploymentItem, columns int) string {
 		if want += n.Want; n.State != api.StateWaiting {
 			ready += n.Ready + n.Ended
 		}
-		if n.Want > 0 && (n.State == api.StateWorking || item.Step && n.Ready > 0) {
+		if n.Want > 0 &&
+			(n.State == api.StateWorking || (item.Step && n.Ready > 0)) {
 			activeNodes = append(activeNodes, n.Node)
 		}
 	}

@@ -140,7 +140,10 @@ func TestChangeProposesTheAppsOfAProject(t *testing.T) {
 			t.Fatalf("%q: got %d requests, want 1", flags, len(all))
 		}
 		r, _ := all[0].In.(api.DeployRequest)
-		if r.Project != "shop" || !r.SkipSteps || r.Settle != 9 || r.Parallel != want.parallel ||
+		if r.Project != "shop" ||
+			!r.SkipSteps ||
+			r.Settle != 9 ||
+			r.Parallel != want.parallel ||
 			strings.Join(spec.NamesOf(r.Apps), " ") != want.apps {
 			t.Errorf("%q: got %+v, want %+v of shop, without steps, settling for 9 s", flags, r, want)
 		}

@@ -43,7 +43,10 @@ func TestBadFileOfSecretsStartsNothing(t *testing.T) {
 		withFile(t, term, "vars", text)
 		code := term.run(t, "start -detach -n new -secret-env @vars server.js")
 		said := term.errs.String()
-		if code != exitFailed || len(f.started) > 0 || !strings.Contains(said, want) || strings.Contains(said, "s3cret") {
+		if code != exitFailed ||
+			len(f.started) > 0 ||
+			!strings.Contains(said, want) ||
+			strings.Contains(said, "s3cret") {
 			t.Errorf("%.20q: exit code %d, %.300s", text, code, said)
 		}
 	}

@@ -172,8 +172,9 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 	uses := func(names []string, folder, rel string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			b := apps[name].Bundle
-			return foldername.Of(b.Project) == folder && (rel == "" && len(b.SharedPaths) > 0 || b.Overlaps(rel) ||
-				slices.ContainsFunc(b.SharedPaths, func(p string) bool { return backup.Path{Name: p}.Contains(rel) }))
+			return foldername.Of(b.Project) == folder &&
+				((rel == "" && len(b.SharedPaths) > 0) || b.Overlaps(rel) ||
+					slices.ContainsFunc(b.SharedPaths, func(p string) bool { return backup.Path{Name: p}.Contains(rel) }))
 		})
 	}
 	if !slices.ContainsFunc(plan.Leaves.Apps, func(name string) bool { return len(apps[name].Bundle.SharedPaths) > 0 }) {
@@ -199,7 +200,10 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 			_, err := backup.Read(snapshot.Reader(), func(h *tar.Header, body io.Reader) error {
 				server, folder, rel, ok := backup.SplitShared(h.Name)
 				isOlder := h.Typeflag != tar.TypeDir && h.ModTime.Before(firstDeploy) && uses(plan.Stays.Apps, folder, rel)
-				if !ok || server != node || !uses(plan.Leaves.Apps, folder, rel) || isOlder {
+				if !ok ||
+					server != node ||
+					!uses(plan.Leaves.Apps, folder, rel) ||
+					isOlder {
 					return nil
 				}
 				h.Name = path.Join(backup.SharedName(node, dst), rel)

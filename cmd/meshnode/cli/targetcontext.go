@@ -39,7 +39,7 @@ func newNodeLocator() nodeLocator {
 
 // isServer reports whether this machine belongs to a cluster: a node runs here, or root's node is set up but stopped.
 func (l nodeLocator) isServer() bool {
-	return l.userDir != "" && stat.MayExist(filepath.Join(l.userDir, config.SocketName)) ||
+	return (l.userDir != "" && stat.MayExist(filepath.Join(l.userDir, config.SocketName))) ||
 		stat.MayExist(filepath.Join(l.rootDir, config.SocketName)) ||
 		stat.MayExist(filepath.Join(l.rootDir, config.IdentityFile))
 }
@@ -65,7 +65,9 @@ func (t *target) resolveContext(c *console) (*namedContext, error) {
 			return nil, usagef("-context already selects the cluster and the certificate; leave out -cert and -data-dir")
 		}
 		return t.loadContext(c, t.context)
-	case t.cert != "" || t.dataDir != "" || t.addr != "" && (local.HasNode || strings.Contains(t.addr, "/")):
+	case t.cert != "" ||
+		t.dataDir != "" ||
+		(t.addr != "" && (local.HasNode || strings.Contains(t.addr, "/"))):
 		return nil, nil // in a client-only build, a bare -addr instead selects a server of the context
 	}
 	name := c.getenv("CONTEXT")
@@ -134,7 +136,10 @@ func (c *console) unknownContextError(name string) error {
 func (t *target) requireSingleServer(c *console) error {
 	t.needsOneServer = true
 	nc, err := t.resolveContext(c)
-	if err != nil || nc == nil || t.addr != "" || nc.UsesSSH() && len(nc.Addresses) == 1 {
+	if err != nil ||
+		nc == nil ||
+		t.addr != "" ||
+		(nc.UsesSSH() && len(nc.Addresses) == 1) {
 		return err
 	}
 	return usagef("this command acts on one server, but a context may reach any; name it, like: -context %s -addr %s", nc.name,

@@ -55,7 +55,7 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 		old, exists := current[app.Name]
 		app = app.WithOwnPorts(status.Settings[spec.SettingOwnPorts])
 		app.Learned = old.Learned
-		isNodeJS := app.Mode == spec.ModeCluster || cmp.Or(app.Mode, spec.ModeAuto) == spec.ModeAuto && appfile.StartsNode(app.Command)
+		isNodeJS := app.Mode == spec.ModeCluster || (cmp.Or(app.Mode, spec.ModeAuto) == spec.ModeAuto && appfile.StartsNode(app.Command))
 		// Learned holds the ports that the app has opened itself. A new Node.js app has none yet, so its port is unknown.
 		if bypass := app.DescribeBypass("", defaultSitePort, isNodeJS && !exists); bypass != "" {
 			c.say("warning: %s; %s", bypass, spec.CloseOwnPort)

@@ -20,7 +20,7 @@ func TestFollowedEventsAreShownOnce(t *testing.T) {
 		later := append([]api.Event{event("late", 9*time.Minute), event("ahead", -time.Hour)}, first...)
 		client := pipedClient(t, api.OpEvents.Handle(func(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 			second := time.Since(begun) / time.Second
-			if q.Lines != api.MaxEvents || second > 0 && !q.Since.Equal(begun.Add(-10*time.Minute)) {
+			if q.Lines != api.MaxEvents || (second > 0 && !q.Since.Equal(begun.Add(-10*time.Minute))) {
 				t.Errorf("second %d: got the query %+v", second, q)
 			}
 			switch second {

@@ -100,7 +100,9 @@ func (c *chooser) accept(l *link) bool {
 			c.repeat = append(c.repeat, l.addr)
 		}
 		return false
-	case c.saved.Cluster != "" && id != c.saved.Cluster && (id != "" || len(c.saved.listInOrder()) > 1):
+	case c.saved.Cluster != "" &&
+		id != c.saved.Cluster &&
+		(id != "" || len(c.saved.listInOrder()) > 1):
 		c.failures[l.addr] = fmt.Errorf("it is not in the context's cluster, so nothing was sent; "+
 			"if you have founded the cluster anew: meshnode context add -replace %s ADDRESS", c.name)
 		return false

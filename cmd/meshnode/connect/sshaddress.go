@@ -34,7 +34,10 @@ func ParseSSHAddress(addr string) (SSHAddress, error) {
 			return SSHAddress{}, errors.New("an ssh:// address takes no password; ssh asks for it, or use a key")
 		}
 		a := SSHAddress{User: u.User.Username(), Host: u.Hostname(), Port: u.Port(), DataDir: strings.TrimSuffix(u.Path, "/")}
-		if IsSSH(addr) && sshNameRE.MatchString(a.Host) && (a.User == "" || sshNameRE.MatchString(a.User)) && u.RawQuery+u.Fragment == "" {
+		if IsSSH(addr) &&
+			sshNameRE.MatchString(a.Host) &&
+			(a.User == "" || sshNameRE.MatchString(a.User)) &&
+			u.RawQuery+u.Fragment == "" {
 			return a, nil
 		}
 	}

@@ -64,7 +64,7 @@ func (t *Tunnel) Dial(ctx context.Context) (net.Conn, error) {
 func (t *Tunnel) ensureLink(broken *link) (_ *link, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.link != nil && t.link != broken || t.ctx.Err() != nil {
+	if (t.link != nil && t.link != broken) || t.ctx.Err() != nil {
 		return t.link, t.ctx.Err()
 	}
 	opts := t.opts

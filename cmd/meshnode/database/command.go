@@ -63,7 +63,10 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 		serves := func(w api.WorkerStatus) bool {
 			return w.Status == api.WorkerReady && (w.Node == d.Target || service.IsReplicated())
 		}
-		if service.Stopped || err == nil && (len(workers) == 1 || service.IsReplicated()) && slices.ContainsFunc(workers, serves) {
+		if service.Stopped ||
+			(err == nil &&
+				(len(workers) == 1 || service.IsReplicated()) &&
+				slices.ContainsFunc(workers, serves)) {
 			return nil
 		}
 	}

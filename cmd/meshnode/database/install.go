@@ -66,9 +66,9 @@ func (c Command) install(ctx context.Context, d api.DatabaseResult, goal dbsetup
 // checkRunning lets an operator who is not root use an instance that runs already.
 func (c Command) checkRunning(ctx context.Context, d api.DatabaseResult) error {
 	all, err := c.List(ctx)
-	if err != nil || c.Connections == 0 && slices.ContainsFunc(all, func(other api.Database) bool {
+	if err != nil || (c.Connections == 0 && slices.ContainsFunc(all, func(other api.Database) bool {
 		return other.State == api.DatabaseUp && other.Node == d.Target && other.Instance() == d.Instance()
-	}) {
+	})) {
 		return err
 	}
 	return api.Errorf(api.CodeForbidden, "use a context with its SSH login, or run this there with sudo and -project "+

@@ -100,7 +100,10 @@ func (t *routeTable) noteHTTPSRedirect() {
 func (t *routeTable) noteStaticFileBehavior() {
 	for _, host := range t.hosts {
 		for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
-			if r := t.routes[host][path]; r.backend != nil && r.backend.root != "" && !r.backend.hasScripts && r.source.name != "" {
+			if r := t.routes[host][path]; r.backend != nil &&
+				r.backend.root != "" &&
+				!r.backend.hasScripts &&
+				r.source.name != "" {
 				t.notes.addInfo(directive{name: r.source.name, pos: r.source.pos},
 					"static files: dotfiles are not served, /about also matches about.html, "+
 						"and folder URLs end with a slash")
@@ -163,7 +166,9 @@ func looserLimit(a, b int64) int64 {
 func (t *routeTable) parentRoute(host, path string) *route {
 	var nearest *route
 	for _, p := range slices.Sorted(maps.Keys(t.routes[host])) {
-		if p != path && coversPath(p, path) && (nearest == nil || coversPath(nearest.path, p)) {
+		if p != path &&
+			coversPath(p, path) &&
+			(nearest == nil || coversPath(nearest.path, p)) {
 			nearest = t.routes[host][p]
 		}
 	}
@@ -283,8 +288,10 @@ func (t *routeTable) newApp(host string, to *backend, routes []*route) app {
 		t.noteOpenPath(r, enclosing)
 		keys := t.checkAppWideKeys(r, base.rules).toLocation(base.rules, enclosing.rules)
 		// An empty location is still needed if the route would otherwise get the settings of an enclosing location.
-		if parent := t.parentRoute(host, r.path); len(keys) > 0 || parent != nil && parent.backend == to && parent.path != base.path &&
-			len(parent.rules.diffFrom(base.rules)) > 0 || len(baseOnly.respHeaders)+len(baseOnly.reqHeaders) > 0 {
+		if parent := t.parentRoute(host, r.path); len(keys) > 0 ||
+			(parent != nil && parent.backend == to && parent.path != base.path &&
+				len(parent.rules.diffFrom(base.rules)) > 0) ||
+			len(baseOnly.respHeaders)+len(baseOnly.reqHeaders) > 0 {
 			a.locations = append(a.locations, appLocation{r.path, keys})
 		}
 	}

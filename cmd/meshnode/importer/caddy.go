@@ -344,7 +344,7 @@ func (s *caddySite) readRedir(d directive, sel selector) {
 	m := caddySiteURLRE.FindStringSubmatch(to)
 	switch {
 	case sel.matchesAll() && strings.HasPrefix(to, "https://") &&
-		(m != nil && slices.Contains(s.hosts, m[2]) || strings.HasPrefix(to, "https://{host}")):
+		((m != nil && slices.Contains(s.hosts, m[2])) || strings.HasPrefix(to, "https://{host}")):
 	case sel.matchesAll() && m != nil:
 		target := strings.Replace(m[1], "{scheme}", "https", 1) + "://" + strings.ToLower(m[2]) + "/"
 		if strings.Contains(m[3], "{") {

@@ -48,7 +48,7 @@ func (s *caddySite) mergeAddressRules(d directive, r *rules, allow, deny []strin
 	switch {
 	case len(r.allow)+len(r.deny) == 0 || slices.Contains(deny, "all"):
 		r.allow, r.deny = allow, deny
-	case slices.Contains(r.deny, "all") || slices.Equal(r.allow, allow) && slices.Equal(r.deny, deny):
+	case slices.Contains(r.deny, "all") || (slices.Equal(r.allow, allow) && slices.Equal(r.deny, deny)):
 	case len(r.allow)+len(allow) == 0:
 		r.deny = slices.Concat(r.deny, deny)
 	default:
@@ -105,9 +105,9 @@ func (s *caddySite) applyOverlays() {
 
 // coversHosts reports whether every host of inner is among outer. An empty list stands for all hosts.
 func coversHosts(outer, inner []string) bool {
-	return len(outer) == 0 || len(inner) > 0 && !slices.ContainsFunc(inner, func(host string) bool {
+	return len(outer) == 0 || (len(inner) > 0 && !slices.ContainsFunc(inner, func(host string) bool {
 		return !slices.ContainsFunc(outer, func(h string) bool { return h == host || spec.HostCovers(h, host) })
-	})
+	}))
 }
 
 // splitHosts moves hosts into a subsite with its own copy of the routes, so that a rule for them does not affect other hosts.

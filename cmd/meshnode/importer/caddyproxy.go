@@ -85,7 +85,12 @@ func expandPortRange(word string) []string {
 	first, last, ok := strings.Cut(word[portStart:], "-")
 	low, err := strconv.Atoi(first)
 	high, highErr := strconv.Atoi(last)
-	if !ok || portStart == 0 || err != nil || highErr != nil || high < low || high-low >= spec.MaxWorkers {
+	if !ok ||
+		portStart == 0 ||
+		err != nil ||
+		highErr != nil ||
+		high < low ||
+		high-low >= spec.MaxWorkers {
 		return []string{word}
 	}
 	var out []string

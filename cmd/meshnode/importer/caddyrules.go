@@ -12,7 +12,7 @@ const whyMatcher = "meshnode matches requests only by host, file name, client ad
 // readMatcher narrows sel by the optional matcher in the first argument of d, and also returns the remaining arguments.
 func (s *caddySite) readMatcher(d directive, sel selector) (selector, []string) {
 	first := d.arg(0)
-	isCaddy1 := hasWord("proxy internal ipfilter", d.name) || d.name == "basicauth" && d.block == nil
+	isCaddy1 := hasWord("proxy internal ipfilter", d.name) || (d.name == "basicauth" && d.block == nil)
 	switch {
 	case first == "*", first == "/" && d.name == "proxy":
 		return sel, d.restArgs()
@@ -24,7 +24,7 @@ func (s *caddySite) readMatcher(d directive, sel selector) (selector, []string) 
 		for _, m := range mergeMatchers(s.matchers[first]) {
 			sel = s.applyMatcherLine(sel, m)
 		}
-		if len(s.matchers[first]) == 0 || len(sel.hosts) == 0 && len(s.hosts) > 0 {
+		if len(s.matchers[first]) == 0 || (len(sel.hosts) == 0 && len(s.hosts) > 0) {
 			sel.inexact = whyMatcher // inexact: why an app file cannot express the matcher
 		}
 		return sel, d.restArgs()
@@ -220,7 +220,8 @@ func (s *caddySite) readRefusal(d directive, sel selector, args []string) bool {
 		}
 	}
 	switch {
-	case d.name == "respond" && (len(args) == 0 || !isRefusalStatus(code) || !slices.Contains(args, code)):
+	case d.name == "respond" &&
+		(len(args) == 0 || !isRefusalStatus(code) || !slices.Contains(args, code)):
 		return false
 	case sel.inexact != "":
 		s.failClosed(d, sel)
@@ -290,7 +291,7 @@ func (s *site) applyOverlay(o overlay) {
 		o.apply(&r)
 		s.nameRules = append(s.nameRules, nameRule{names: strings.Join(o.names, " "), keys: r.toEntries(), source: s.source})
 	}
-	if o.inexact != "" || len(o.names) > 0 && !o.pathOrName {
+	if o.inexact != "" || (len(o.names) > 0 && !o.pathOrName) {
 		return
 	}
 	for _, p := range o.paths {
@@ -300,9 +301,11 @@ func (s *site) applyOverlay(o overlay) {
 			r := &s.routes[i]
 			switch {
 			case r.path == p || coversPath(p, r.path):
-				found = found || r.path == p && r.inexact == ""
+				found = found || (r.path == p && r.inexact == "")
 				o.apply(&r.rules)
-			case r.inexact == "" && coversPath(r.path, p) && (parent == nil || coversPath(parent.path, r.path)):
+			case r.inexact == "" &&
+				coversPath(r.path, p) &&
+				(parent == nil || coversPath(parent.path, r.path)):
 				parent = r
 			}
 		}

@@ -92,13 +92,14 @@ func (s *caddySite) readRequestHeader(d directive, to *headerChanges, line []str
 	values, hasDefault := defaults[lower]
 	switch {
 	case hasWord(values, strings.Replace(value, "{http.request.", "{", 1)):
-	case hasDefault && (value == "" || strings.Contains(value, "{") || !isValidHeader(name, value, true)):
+	case hasDefault &&
+		(value == "" || strings.Contains(value, "{") || !isValidHeader(name, value, true)):
 		s.notes.addTodo(d, "meshnode sets %s itself; check whether the app needs this value instead", excerptOf(name))
 	case !isValidHeader(name, strings.ReplaceAll(value, "{", ""), true):
 		s.notes.addTodo(d, whyFixedHeader)
 	default:
 		s.readHeaderChange(d, to, line)
-		if value == "" && !strings.Contains(name, "*") || isIdentity(value) {
+		if (value == "" && !strings.Contains(name, "*")) || isIdentity(value) {
 			to.set(name, "")
 		}
 	}

@@ -15,7 +15,10 @@ type refusal struct {
 }
 
 func (r rules) hasSameGuards(o rules) bool {
-	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny) && r.auth == o.auth && r.closedBy == o.closedBy &&
+	return slices.Equal(r.allow, o.allow) &&
+		slices.Equal(r.deny, o.deny) &&
+		r.auth == o.auth &&
+		r.closedBy == o.closedBy &&
 		r.rate == o.rate &&
 		r.clientCA() == o.clientCA()
 }
@@ -38,7 +41,11 @@ func (r rules) clone() rules {
 func (t *routeTable) resolveConflict(host string, prev, r *route, sameSite bool) {
 	name := cmp.Or(host, "any host")
 	switch lost := r.rules.isRestricted() && !r.rules.hasSameGuards(prev.rules); {
-	case lost && sameSite && r.rules.hasGuards() && !prev.rules.hasGuards() && (r.backend == nil || r.backend == prev.backend):
+	case lost &&
+		sameSite &&
+		r.rules.hasGuards() &&
+		!prev.rules.hasGuards() &&
+		(r.backend == nil || r.backend == prev.backend):
 		merged := *r
 		merged.backend, merged.rules.strip = prev.backend, prev.rules.strip
 		t.routes[host][r.path] = &merged
@@ -60,7 +67,9 @@ func (t *routeTable) checkRefusals() {
 	for _, r := range t.seen.refusals {
 		for _, host := range r.hosts {
 			reached := slices.ContainsFunc(t.hosts, func(other string) bool {
-				return other != host && len(t.routes[other]) > 0 && (other == "" || coversHosts([]string{other}, []string{host}))
+				return other != host &&
+					len(t.routes[other]) > 0 &&
+					(other == "" || coversHosts([]string{other}, []string{host}))
 			})
 			if reached && t.routes[host]["/"] == nil {
 				t.notes.addUnenforced(r.source, "host %s now reaches a wildcard or catch-all app; give it an app with deny: [all]", host)
@@ -95,5 +104,6 @@ func (t *routeTable) checkAppWideKeys(r *route, app rules) rules {
 
 func (n nameRule) appliesTo(to *backend) bool {
 	hidden := !slices.ContainsFunc(strings.Fields(n.names), func(name string) bool { return name[0] != '.' || name == ".well-known" })
-	return (n.backend == nil || n.backend == to || n.hasGuards) && !(to.isFilesOnly() && hidden) // static sites never serve dotfiles
+	return (n.backend == nil || n.backend == to || n.hasGuards) &&
+		!(to.isFilesOnly() && hidden) // static sites never serve dotfiles
 }

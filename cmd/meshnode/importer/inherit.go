@@ -47,7 +47,7 @@ func (r rules) replaceAddresses(enclosing rules) []entry {
 	if enclosing.closedBy != "" {
 		enclosing.allow, enclosing.deny = nil, []string{spec.AllClients}
 	}
-	isClosed := r.closedBy != "" || len(r.allow) == 0 && slices.Contains(r.deny, spec.AllClients)
+	isClosed := r.closedBy != "" || (len(r.allow) == 0 && slices.Contains(r.deny, spec.AllClients))
 	if len(r.deny) > 0 && !isClosed { // its deny adds to the inherited one, whose entries only an allow lifts
 		lifted := slices.DeleteFunc(slices.Clone(enclosing.deny), func(network string) bool { return !r.admits(network) })
 		if len(lifted) > 0 && len(r.allow) == 0 {
@@ -72,7 +72,11 @@ func (r rules) admits(network string) bool {
 	longest := -1
 	for i, text := range slices.Concat(r.allow, r.deny) {
 		outer, isValid := parseNetwork(text)
-		if isNetwork && isValid && outer.Bits() > longest && outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr()) {
+		if isNetwork &&
+			isValid &&
+			outer.Bits() > longest &&
+			outer.Bits() <= inner.Bits() &&
+			outer.Contains(inner.Addr()) {
 			isAdmitted, longest = i < len(r.allow), outer.Bits()
 		}
 	}

@@ -32,7 +32,11 @@ func (t *routeTable) assignNames(apps []app) {
 }
 
 func sanitizeNameRune(r rune) rune {
-	if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.' {
+	if (r >= 'a' && r <= 'z') ||
+		(r >= '0' && r <= '9') ||
+		r == '-' ||
+		r == '_' ||
+		r == '.' {
 		return r
 	}
 	return '-'
@@ -60,7 +64,8 @@ func (t *routeTable) assignPorts(apps []app) {
 		}
 		owner, used := taken[original]
 		a.port = original
-		if original < 1024 || used && (owner != "" || hostOf(a.backend.addrs[0]) != "") { // privileged, or another program's
+		if original < 1024 ||
+			(used && (owner != "" || hostOf(a.backend.addrs[0]) != "")) { // privileged, or another program's
 			for a.port = max(original, 3000); a.port < 65535; a.port++ {
 				if _, used := taken[a.port]; !used {
 					break

@@ -234,7 +234,7 @@ func (n *nginxImporter) readUpstream(u directive) {
 				if strings.HasPrefix(word, "max_conns=") {
 					n.notes.addTodo(d, whyMaxConnections)
 				}
-				if word == "backup" || strings.HasPrefix(word, "weight=") && word != "weight=1" {
+				if word == "backup" || (strings.HasPrefix(word, "weight=") && word != "weight=1") {
 					n.notes.addInfo(d, "each request goes to the least-loaded worker, so %s is ignored", excerptOf(word))
 				}
 			}

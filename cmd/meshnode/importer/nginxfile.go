@@ -66,7 +66,7 @@ func (l *nginxLexer) nextToken() nginxToken {
 	}
 	end := 0
 	for end < len(l.rest) && !strings.ContainsRune(" \t\r\n;", rune(l.rest[end])) &&
-		(l.rest[end] != '{' || end > 0 && l.rest[end-1] == '$') {
+		(l.rest[end] != '{' || (end > 0 && l.rest[end-1] == '$')) {
 		if l.rest[end] == '\\' && end+1 < len(l.rest) && l.rest[end+1] != '\n' {
 			end++
 		}
@@ -192,7 +192,8 @@ func (p *nginxParser) parseDirective(name nginxToken) (directive, error) {
 			return d, err
 		case tok.kind == tokenEOF && p.lexer.rest != "":
 			return d, position{p.path, tok.line}.errorf("the quote that begins here is never closed")
-		case tok.kind != tokenWord || tok.startsLine && slices.Contains(p.known, tok.text) && !strings.HasSuffix(d.name, "types"):
+		case tok.kind != tokenWord ||
+			(tok.startsLine && slices.Contains(p.known, tok.text) && !strings.HasSuffix(d.name, "types")):
 			return d, d.pos.errorf("%s has no ; at its end", excerptOf(d.name))
 		default:
 			d.args = append(d.args, tok.text)

@@ -73,7 +73,10 @@ func (srv *nginxServer) readConnLimit(s scope, r *rules) {
 	found := false
 	for _, d := range slices.Backward(s.groups["limit_conn"]) {
 		n, err := strconv.Atoi(d.lastArg())
-		if found || err != nil || n < 1 || !strings.Contains(srv.global.zones[d.arg(0)].arg(0), "remote_addr") {
+		if found ||
+			err != nil ||
+			n < 1 ||
+			!strings.Contains(srv.global.zones[d.arg(0)].arg(0), "remote_addr") {
 			srv.notes.addUnenforced(d, "add this to limits in the app file: connections_per_client per address, or connections in total")
 			continue
 		}

@@ -42,7 +42,8 @@ func (srv *nginxServer) readIf(d directive, s scope, l location) (routed bool) {
 		case c.name == "return" && strings.HasPrefix(c.arg(0), "3") && srv.readHostRedirect(d, cond, to, c.arg(0)):
 		case c.name == "rewrite" && srv.readHostRedirect(d, cond, strings.Replace(c.arg(1), "$1", "$request_uri", 1),
 			map[string]string{"permanent": "301"}[c.arg(2)]):
-		case c.name == "return" && (httpsUpgradeRE.MatchString(to) || m != nil && strings.Contains(cond, "$scheme")) &&
+		case c.name == "return" &&
+			(httpsUpgradeRE.MatchString(to) || (m != nil && strings.Contains(cond, "$scheme"))) &&
 			!strings.Contains(cond, "$request"):
 			srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || !srv.listener.https
 		case c.name == "proxy_pass" && strings.HasPrefix(cond, "!-") && s.root != "": // !-f: proxy if there is no such file
@@ -50,7 +51,10 @@ func (srv *nginxServer) readIf(d directive, s scope, l location) (routed bool) {
 				srv.addProxyRoute(l, srv.backendWithRoot(to, s.root), s, s)
 				routed = true
 			}
-		case c.name == "break" || c.name == "set" || c.name == "access_log" || c.name == "expires":
+		case c.name == "break" ||
+			c.name == "set" ||
+			c.name == "access_log" ||
+			c.name == "expires":
 		case strings.Contains(cond, "document_root") && strings.Contains(cond, "-f"): // tests for a maintenance page
 			srv.notes.addInfo(d, "for a maintenance page, set maintenance_page; it is served after meshnode stop")
 			return routed

@@ -40,7 +40,8 @@ func (srv *nginxServer) readLocations(block []directive, s scope) {
 				srv.skipLocation(l, s)
 				continue
 			}
-			hasCatchAll = hasCatchAll || l.path == "/" && l.inexact == "" && l.names == ""
+			hasCatchAll = hasCatchAll ||
+				(l.path == "/" && l.inexact == "" && l.names == "")
 			srv.readLocation(l, s.enterBlock(d.block), s)
 		}
 	}
@@ -57,7 +58,10 @@ func (srv *nginxServer) isBuiltIn(l location) bool {
 
 // isShadowed reports whether r is unreachable: NGINX prefers regular expressions to prefixes of any length.
 func (srv *nginxServer) isShadowed(r route) bool {
-	if op := r.source.arg(0); r.source.name != "location" || op == "^~" || strings.HasPrefix(op, "=") || strings.HasPrefix(op, "~") {
+	if op := r.source.arg(0); r.source.name != "location" ||
+		op == "^~" ||
+		strings.HasPrefix(op, "=") ||
+		strings.HasPrefix(op, "~") {
 		return false
 	}
 	return slices.ContainsFunc(srv.routes, func(o route) bool {
@@ -159,7 +163,9 @@ func (srv *nginxServer) readLocation(l location, s, parent scope) {
 	if len(srv.routes)+len(srv.nameRules) == before && !returns {
 		srv.keepGuards(l, s, parent)
 	}
-	if l.inexact == whyRegexp && (l.names != "" || l.path != "/") && !srv.buildRules(s).hasSameGuards(srv.buildRules(parent)) {
+	if l.inexact == whyRegexp &&
+		(l.names != "" || l.path != "/") &&
+		!srv.buildRules(s).hasSameGuards(srv.buildRules(parent)) {
 		srv.notes.addInfo(l.source, "its access rules now apply to %s, which is wider than this expression", cmp.Or(l.names, l.path))
 	}
 	srv.readNestedLocations(l, s)
@@ -187,8 +193,12 @@ func (srv *nginxServer) addProxyRoute(l location, to *backend, s, parent scope) 
 		to.sticky = spec.StickyCookie
 	}
 	srv.addLocation(l, to, r, parent)
-	if l.names == "" && l.inexact == "" && strings.HasSuffix(l.source.lastArg(), "/") && !strings.HasPrefix(l.source.arg(0), "~") &&
-		l.path != "/" && !srv.hasLiteralLocation(l.path) {
+	if l.names == "" &&
+		l.inexact == "" &&
+		strings.HasSuffix(l.source.lastArg(), "/") &&
+		!strings.HasPrefix(l.source.arg(0), "~") &&
+		l.path != "/" &&
+		!srv.hasLiteralLocation(l.path) {
 		srv.redirects = append(srv.redirects, redirect{from: l.path, to: l.path + "/", code: "301", source: l.source})
 	}
 }
@@ -264,7 +274,10 @@ func (srv *nginxServer) readAlias(l location, d directive, s, parent scope) {
 		srv.notes.addTodo(d, whyRelativeRoot)
 	case l.inexact != "" || l.names != "":
 		srv.notes.addTodo(d, "this pattern cannot be imported; add an app with a path prefix in paths, and root: %s", excerptOf(dir))
-	case path.Ext(dir) != "" && path.Base(dir) == path.Base(prefix) && path.Dir(prefix) == "/" && len(srv.hosts) > 0: // one file
+	case path.Ext(dir) != "" &&
+		path.Base(dir) == path.Base(prefix) &&
+		path.Dir(prefix) == "/" &&
+		len(srv.hosts) > 0: // one file
 		s.root, l.path = path.Dir(dir), "="+prefix
 		srv.addFileRoute(l, s, parent)
 	case path.Ext(dir) != "" && !strings.HasSuffix(d.arg(0), "/") && strings.HasPrefix(l.path, "="):
@@ -313,7 +326,10 @@ func (srv *nginxServer) addFileRoute(l location, s, parent scope) {
 		if keys := r.diffFrom(srv.buildRules(parent)); len(keys) > 0 {
 			srv.nameRules = append(srv.nameRules, nameRule{names: l.names, keys: keys, source: l.source})
 		}
-	case len(r.deny) == 1 && r.deny[0] == "all" && len(r.allow) == 0 && r.closedBy == "":
+	case len(r.deny) == 1 &&
+		r.deny[0] == "all" &&
+		len(r.allow) == 0 &&
+		r.closedBy == "":
 		srv.denyLocation(l)
 	case s.root == "":
 		if l.path != "/" && l.inexact == "" {

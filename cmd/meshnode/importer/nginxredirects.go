@@ -40,7 +40,10 @@ func (srv *nginxServer) readErrorPages(s scope) map[string]string {
 		}
 		for _, word := range d.args[:len(d.args)-1] {
 			// 497 is internal to NGINX
-			if n, err := strconv.Atoi(word); err == nil && n >= 400 && n < 600 && n != 497 {
+			if n, err := strconv.Atoi(word); err == nil &&
+				n >= 400 &&
+				n < 600 &&
+				n != 497 {
 				pages[word] = file
 			}
 		}
@@ -53,7 +56,7 @@ func (srv *nginxServer) resolveFile(uri string) string {
 	s := srv.scope
 	root := s.root
 	for _, d := range srv.block {
-		if d.name != "location" || d.lastArg() != uri && strings.TrimPrefix(d.lastArg(), "=") != uri {
+		if d.name != "location" || (d.lastArg() != uri && strings.TrimPrefix(d.lastArg(), "=") != uri) {
 			continue
 		}
 		inner := s.enterBlock(d.block)
@@ -124,7 +127,9 @@ func (srv *nginxServer) readRewrite(d directive, path string) (strips bool) {
 		if !srv.readSiteRedirect(d, strings.Replace(to, "$1", "$request_uri", 1), code) && !srv.addRedirect(d, "/", true, to, code) {
 			srv.notes.addTodo(d, whyHandleInApp, "all paths")
 		}
-	case isRedirect && len(names) == 0 && (exact || strings.Contains(to, "$1") && strings.Contains(pattern, "/(.+)")):
+	case isRedirect &&
+		len(names) == 0 &&
+		(exact || (strings.Contains(to, "$1") && strings.Contains(pattern, "/(.+)"))):
 		for _, p := range paths {
 			from, exactPath := strings.CutPrefix(p, "=")
 			if !srv.addRedirect(d, strings.TrimSuffix(from, "*"), !exactPath, to, code) {
@@ -137,7 +142,9 @@ func (srv *nginxServer) readRewrite(d directive, path string) (strips bool) {
 		srv.notes.addTodo(d, "regular expressions are not supported; add these paths to redirects in the app file, or redirect in the app")
 	case path != "/" && (to == "/$1" || to == "$1") &&
 		slices.ContainsFunc(paths, func(p string) bool { return strings.TrimSuffix(p, "*") == path }),
-		path != "/" && (to == "/$1" || to == "$1") && slices.Contains(names, path[1:]+"*"): // pattern without ^
+		path != "/" &&
+			(to == "/$1" || to == "$1") &&
+			slices.Contains(names, path[1:]+"*"): // pattern without ^
 		srv.notes.addInfo(d, "a request for exactly %s reaches the app as /", path)
 		return true
 	case hasDirective(srv.block, "proxy_pass"):

@@ -123,7 +123,8 @@ func translateExpansion(text string) (path, name string, exact bool) {
 	if text == "" { // anything
 		return "/", "", true
 	}
-	if strings.ContainsAny(text, markStart+markEnd) || anchoredStart && !strings.HasPrefix(text, "/") && !strings.HasPrefix(text, markAny) {
+	if strings.ContainsAny(text, markStart+markEnd) ||
+		(anchoredStart && !strings.HasPrefix(text, "/") && !strings.HasPrefix(text, markAny)) {
 		return "", "", true // matches no path
 	}
 	if anchoredStart && strings.HasPrefix(text, "/") {

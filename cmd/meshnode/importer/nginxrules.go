@@ -132,7 +132,10 @@ func (srv *nginxServer) readResponseHeaders(s scope, r *rules) {
 	for _, d := range s.groups["add_header"] {
 		name, value := d.arg(0), s.expandVars(d.arg(1))
 		prev, ok := r.respHeaders.get(name)
-		if ok && prev.value != "" && strings.EqualFold(name, "Cache-Control") && !strings.Contains(value, "$") {
+		if ok &&
+			prev.value != "" &&
+			strings.EqualFold(name, "Cache-Control") &&
+			!strings.Contains(value, "$") {
 			value = prev.value + ", " + value // equivalent to sending the header twice
 		}
 		if value != "" {
@@ -151,7 +154,10 @@ func (srv *nginxServer) setResponseHeader(d directive, to *headerChanges, name, 
 		srv.notes.addTodo(d, whyVariable)
 	case !isValidHeader(name, value, false):
 		srv.notes.addTodo(d, whyFixedHeader)
-	case lower == "set-cookie" || lower == "link" || lower == "vary" || lower == "content-security-policy": // may be repeated
+	case lower == "set-cookie" ||
+		lower == "link" ||
+		lower == "vary" ||
+		lower == "content-security-policy": // may be repeated
 		to.set("+"+name, value)
 	case d.name == "add_header" && lower != "cache-control": // the caller has joined the values of that one
 		earlier, _ := to.get(name)
@@ -211,7 +217,7 @@ func (srv *nginxServer) readRequestHeaders(s scope, r *rules) {
 	}
 	for _, d := range s.groups["more_set_input_headers"] {
 		for _, line := range d.args {
-			if strings.HasPrefix(line, "-") || strings.Contains(line, "*") && d.name == "more_clear_input_headers" {
+			if strings.HasPrefix(line, "-") || (strings.Contains(line, "*") && d.name == "more_clear_input_headers") {
 				srv.notes.addTodo(d, "options and wildcards are not supported; add each header to request_headers in the app file")
 				break
 			}
@@ -227,7 +233,11 @@ func (srv *nginxServer) readRequestHeader(d directive, r *rules, name, value str
 	switch {
 	case hasWord(values, value), lower == "connection", value == "" && hasWord("expect te proxy", lower):
 	case value != "" && srv.forwardedHeaders()[lower] == value: // meshnode sends the same value
-	case hasDefault && (value == "" || value == "$proxy_host" || value == "$http_x_forwarded_proto" || lower == "upgrade"):
+	case hasDefault &&
+		(value == "" ||
+			value == "$proxy_host" ||
+			value == "$http_x_forwarded_proto" ||
+			lower == "upgrade"):
 		srv.notes.addInfo(d, "meshnode sets %s from the incoming request, unless the sender is in trusted_proxies", excerptOf(name))
 	case hasWord("x-forwarded-server x-nginx-proxy x-request-start x-queue-start", lower):
 		srv.notes.addInfo(d, "the app gets no %s", excerptOf(name))
@@ -261,7 +271,9 @@ func (srv *nginxServer) readLimits(s scope, r *rules) {
 		r.maxBody = n
 	}
 	// Keep a timeout above meshnode's default or below NGINX's 60 s. A day or more is meant for WebSockets.
-	if n, ok := parseSeconds(s.last("proxy_read_timeout").arg(0)); ok && (n > spec.DefaultResponseSeconds && n < 86400 || n > 0 && n < 60) {
+	if n, ok := parseSeconds(s.last("proxy_read_timeout").arg(0)); ok &&
+		((n > spec.DefaultResponseSeconds && n < 86400) ||
+			(n > 0 && n < 60)) {
 		r.timeout = n
 	}
 	d := s.last("limit_req")
@@ -282,7 +294,9 @@ func (srv *nginxServer) readLimits(s scope, r *rules) {
 	}
 	number, unit, _ := strings.Cut(strings.TrimPrefix(zone.lastArg(), "rate="), "r/")
 	rate, err := strconv.Atoi(number)
-	if key := zone.arg(0); err != nil || rate < 1 || !strings.Contains(key, "remote_addr") && !strings.Contains(key, "forwarded_for") {
+	if key := zone.arg(0); err != nil ||
+		rate < 1 ||
+		(!strings.Contains(key, "remote_addr") && !strings.Contains(key, "forwarded_for")) {
 		srv.notes.addUnenforced(d,
 			"requests can be limited only per client address; add your limit to the app file, like rate_limit: 100/m")
 		return

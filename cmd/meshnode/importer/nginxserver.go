@@ -94,8 +94,10 @@ func (srv *nginxServer) finishSite() {
 		srv.notes.addInfo(d, "the handshake is not rejected: a host without an app gets 404, if the client accepts the certificate")
 		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
 	}
-	srv.siteSet.seen.unknownHosts = srv.siteSet.seen.unknownHosts || len(srv.hosts) == 0 || len(srv.routes) == 0 && srv.redirectTo == "" &&
-		!srv.listener.forcesHTTPS && hasDirectiveArg(srv.block, "listen", "default_server")
+	srv.siteSet.seen.unknownHosts = srv.siteSet.seen.unknownHosts ||
+		len(srv.hosts) == 0 ||
+		(len(srv.routes) == 0 && srv.redirectTo == "" &&
+			!srv.listener.forcesHTTPS && hasDirectiveArg(srv.block, "listen", "default_server"))
 	if len(srv.routes) > 0 || len(srv.redirects) > 0 || srv.redirectTo != "" {
 		srv.sites = append(srv.sites, srv.site)
 	}
@@ -103,9 +105,12 @@ func (srv *nginxServer) finishSite() {
 
 func (srv *nginxServer) readListen(d directive) {
 	port := d.arg(0)[strings.LastIndexByte(d.arg(0), ':')+1:]
-	srv.seen.plainHTTP = srv.seen.plainHTTP || !slices.Contains(d.args, "ssl") && port != "443"
+	srv.seen.plainHTTP = srv.seen.plainHTTP || (!slices.Contains(d.args, "ssl") && port != "443")
 	srv.listener.https = srv.listener.https || slices.Contains(d.args, "ssl") || port == "443"
-	if strings.Trim(port, "0123456789") == "" && port != "" && port != "80" && port != "443" {
+	if strings.Trim(port, "0123456789") == "" &&
+		port != "" &&
+		port != "80" &&
+		port != "443" {
 		srv.notes.addTodo(d, whyPort)
 	}
 	if a, ok := parseNetwork(listenHost(d.arg(0))); ok && !a.Addr().IsUnspecified() && !isLocalAddr(d.arg(0)) &&
@@ -133,7 +138,10 @@ func listenHost(word string) string {
 
 func isLocalAddr(word string) bool {
 	host := listenHost(word)
-	return strings.HasPrefix(word, "unix:") || word == "localhost" || host == "localhost" || host == "::1" ||
+	return strings.HasPrefix(word, "unix:") ||
+		word == "localhost" ||
+		host == "localhost" ||
+		host == "::1" ||
 		strings.HasPrefix(host, "127.")
 }
 
@@ -144,7 +152,10 @@ func (srv *nginxServer) readServerNames(d directive) {
 		}
 		host, ok := normalizeHost(strings.TrimPrefix(word, "."))
 		switch {
-		case word == "_" || word == "" || word == "$hostname" || word == "localhost": // NGINX's stock files use localhost as a catch-all
+		case word == "_" ||
+			word == "" ||
+			word == "$hostname" ||
+			word == "localhost": // NGINX's stock files use localhost as a catch-all
 			continue
 		case !ok:
 			name := strings.Trim(strings.Map(sanitizeNameRune, strings.ToLower(word)), "-._")
@@ -205,7 +216,7 @@ func (srv *nginxServer) readSiteRedirect(d directive, to, code string) bool {
 	if srv.redirectCode = code; code == "" {
 		srv.redirectCode = "302"
 	}
-	srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || !srv.listener.https && slices.Contains(srv.hosts, strings.ToLower(m[1]))
+	srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || (!srv.listener.https && slices.Contains(srv.hosts, strings.ToLower(m[1])))
 	return true
 }
 
@@ -215,7 +226,10 @@ func (srv *nginxServer) readReturn(d directive, l location) {
 		code, to = "302", code
 	}
 	switch {
-	case strings.HasPrefix(code, "3") && l.path == "/" && l.inexact == "" && srv.readSiteRedirect(d, to, code):
+	case strings.HasPrefix(code, "3") &&
+		l.path == "/" &&
+		l.inexact == "" &&
+		srv.readSiteRedirect(d, to, code):
 	case strings.HasPrefix(code, "3"):
 		path, exact := strings.CutPrefix(l.path, "=")
 		path, wildcard := strings.CutSuffix(path, "*")
@@ -227,7 +241,10 @@ func (srv *nginxServer) readReturn(d directive, l location) {
 		} else if !exact {
 			srv.notes.addInfo(d, "%s and the paths below it are redirected, but a path like %s-more is not", path, path)
 		}
-	case isRefusalStatus(code) && l.path == "/" && l.names == "" && l.inexact == "": // unrouted hosts are refused anyway
+	case isRefusalStatus(code) &&
+		l.path == "/" &&
+		l.names == "" &&
+		l.inexact == "": // unrouted hosts are refused anyway
 		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
 	case isRefusalStatus(code):
 		srv.denyLocation(l)
@@ -252,8 +269,8 @@ func (srv *nginxServer) denyLocation(l location) {
 		srv.nameRules = append(srv.nameRules, nameRule{names: l.names, keys: denyAll.toEntries()})
 		return
 	}
-	if strings.HasSuffix(l.source.lastArg(), "/") || strings.HasPrefix(l.source.arg(0), "~") && !strings.HasPrefix(l.path, "=") &&
-		!strings.HasSuffix(l.path, "*") {
+	if strings.HasSuffix(l.source.lastArg(), "/") || (strings.HasPrefix(l.source.arg(0), "~") && !strings.HasPrefix(l.path, "=") &&
+		!strings.HasSuffix(l.path, "*")) {
 		srv.notes.addInfo(l.source, "%s itself is denied too", l.path)
 	}
 	srv.routes = append(srv.routes, route{path: l.path, rules: denyAll, source: l.source, inexact: l.inexact})

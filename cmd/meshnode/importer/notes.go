@@ -164,7 +164,10 @@ func parseSize(word string) (int64, bool) {
 	shift, ok := map[string]uint{"": 0, "b": 0, "k": 10, "kb": 10, "kib": 10, "m": 20, "mb": 20, "mib": 20, "g": 30, "gb": 30,
 		"gib": 30}[word[len(number):]]
 	n, err := strconv.ParseInt(number, 10, 64)
-	return n << shift, ok && err == nil && n >= 0 && n < 1<<49>>shift
+	return n << shift, ok &&
+		err == nil &&
+		n >= 0 &&
+		n < 1<<49>>shift
 }
 
 func formatSize(n int64) string {

@@ -179,7 +179,9 @@ func TestFolders(t *testing.T) {
 		if err != nil || !strings.Contains(r.File, "hosts: ["+want+"]") {
 			t.Errorf("%q: %v\n%s", path, err, r.File)
 		}
-		if missing := path == "" || path == "nginx.conf"; missing && (len(todo(r)) != 1 || !strings.Contains(r.Notes[0].String(), "nginx.conf:5: include "+filepath.Join(dir, "gone.conf")[:20])) {
+		if missing := path == "" ||
+			path == "nginx.conf"; missing &&
+			(len(todo(r)) != 1 || !strings.Contains(r.Notes[0].String(), "nginx.conf:5: include "+filepath.Join(dir, "gone.conf")[:20])) {
 			t.Errorf("%q: %v", path, r.Notes)
 		}
 	}
@@ -191,7 +193,10 @@ func TestCommandsAreWhole(t *testing.T) {
 	dir := tempTree(t, map[string]string{"a.conf": "server { listen 443 ssl; server_name a.example.com; ssl_certificate " + long +
 		"; root " + long + "; }\n"})
 	r, err := Read(Source{Path: filepath.Join(dir, "a.conf")})
-	if err != nil || !strings.Contains(r.File, "root: "+long+"\n") || len(todo(r)) != 1 || !strings.HasSuffix(r.Notes[0].Why, "cert import "+long+" "+long) {
+	if err != nil ||
+		!strings.Contains(r.File, "root: "+long+"\n") ||
+		len(todo(r)) != 1 ||
+		!strings.HasSuffix(r.Notes[0].Why, "cert import "+long+" "+long) {
 		t.Errorf("%v %v\n%s", err, r.Notes, r.File)
 	}
 }
@@ -200,7 +205,10 @@ func TestCommandsAreWhole(t *testing.T) {
 func TestVariables(t *testing.T) {
 	dir := tempTree(t, map[string]string{"Caddyfile": "{$SITE} {\n\treverse_proxy {$TO:localhost:5000}\n}\n"})
 	r, err := Read(Source{Path: filepath.Join(dir, "Caddyfile"), Environ: []string{"SITE=a.example.com"}})
-	if err != nil || len(r.Notes) > 0 || !strings.Contains(r.File, "hosts: [a.example.com]") || !strings.Contains(r.File, "PORT: 5000") {
+	if err != nil ||
+		len(r.Notes) > 0 ||
+		!strings.Contains(r.File, "hosts: [a.example.com]") ||
+		!strings.Contains(r.File, "PORT: 5000") {
 		t.Errorf("%v %v\n%s", err, r.Notes, r.File)
 	}
 }
@@ -260,7 +268,9 @@ func TestSettingsOfTheCluster(t *testing.T) {
 	for name, want := range map[string]string{"long.conf": "meshnode set keepalive_timeout=620s", "usual.conf": "", "Caddyfile": "meshnode set acme_eab="} {
 		r, err := Read(Source{Path: filepath.Join(dir, name)})
 		notes := fmt.Sprint(r.Notes)
-		if err != nil || !strings.Contains(notes, want) || want == "" && strings.Contains(notes, "keepalive") ||
+		if err != nil ||
+			!strings.Contains(notes, want) ||
+			(want == "" && strings.Contains(notes, "keepalive")) ||
 			strings.Contains(notes, "s3cret") {
 			t.Errorf("%s: %v %s", name, err, notes)
 		}

@@ -167,7 +167,7 @@ func (f *fileReader) resolveInclude(base string, d directive) ([]string, error) 
 	}
 	return slices.DeleteFunc(paths, func(path string) bool {
 		info, err := os.Stat(path)
-		return strings.HasPrefix(filepath.Base(path), ".") || err == nil && info.IsDir()
+		return strings.HasPrefix(filepath.Base(path), ".") || (err == nil && info.IsDir())
 	}), nil
 }
 

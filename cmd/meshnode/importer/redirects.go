@@ -73,7 +73,9 @@ func (t *routeTable) assignPathRedirect(host string, rd redirect) {
 		r = t.routes[host]["/"]
 	}
 	for i := range t.apps {
-		if a := &t.apps[i]; r != nil && a.backend == r.backend && (slices.Contains(a.hosts, host) || host == "") {
+		if a := &t.apps[i]; r != nil &&
+			a.backend == r.backend &&
+			(slices.Contains(a.hosts, host) || host == "") {
 			rd.host = host
 			if u, err := url.Parse(rd.to); err == nil && host != "" && u.Host == host { // same host: make the target relative
 				rd.to = u.RequestURI()

@@ -48,7 +48,9 @@ func coversPath(a, b string) bool {
 	if aWildcard {
 		return strings.HasPrefix(b, prefix)
 	}
-	return a == "/" || b == a && !bWildcard || strings.HasPrefix(b, a+"/")
+	return a == "/" ||
+		(b == a && !bWildcard) ||
+		strings.HasPrefix(b, a+"/")
 }
 
 // nameRule holds the settings for files and directories with certain names, at any depth.
@@ -155,7 +157,10 @@ func normalizeAddr(word string) (string, bool) {
 	if err != nil {
 		host, port = strings.Trim(word, "[]"), "80"
 	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 || strings.ContainsAny(host, "$(){}/ ") {
+	if n, err := strconv.Atoi(port); err != nil ||
+		n < 1 ||
+		n > 65535 ||
+		strings.ContainsAny(host, "$(){}/ ") {
 		return "", false
 	}
 	if isLocalHost(host) {
@@ -168,7 +173,8 @@ func isLocalHost(host string) bool {
 	ip := net.ParseIP(host)
 	// The last two are how a Docker container reaches its host.
 	isAlias := slices.Contains([]string{"", "localhost", "host.docker.internal", "172.17.0.1"}, strings.ToLower(host))
-	return isAlias || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
+	return isAlias ||
+		(ip != nil && (ip.IsLoopback() || ip.IsUnspecified()))
 }
 
 // hostOf returns the host of addr, which is empty for this server.

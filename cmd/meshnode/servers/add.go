@@ -116,7 +116,8 @@ func (a *addOperation) checkSameCluster(s *server) error {
 	case s.isMember() && s.Key == "":
 		return errors.New("its cluster runs with -insecure; add servers to it by hand")
 	case !s.inArgs && len(a.members) > 0:
-	case (s.HasState || s.Key != "") && (s.Key == "" || s.Key != a.Key):
+	case (s.HasState || s.Key != "") &&
+		(s.Key == "" || s.Key != a.Key):
 		return fmt.Errorf("it belongs to another cluster; to use that one: meshnode context add NAME %s; to give it up, stop meshnode "+
 			"there, and move %s and /etc/meshnode away", api.ShellQuote(s.addr), s.DataDir)
 	case s.HasState && (len(a.members) == 0 || s.Status.Node == ""): // has a node's data, but only a running node reports its cluster

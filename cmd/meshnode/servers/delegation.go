@@ -30,7 +30,10 @@ type Delegation struct {
 func PlanDelegation(status api.Status, host string) Delegation {
 	name, isKnown := status.Settings[spec.SettingDNS]
 	d := Delegation{Name: name, isSet: name != "", addrs: status.ListNameServerAddresses()}
-	if !isKnown || d.isSet || len(d.addrs) < 2 || len(status.Addresses) > 0 {
+	if !isKnown ||
+		d.isSet ||
+		len(d.addrs) < 2 ||
+		len(status.Addresses) > 0 {
 		return d
 	}
 	if slices.ContainsFunc(d.addrs, dns.IsPublic) {

@@ -44,7 +44,10 @@ func hasAllWorkers(app api.AppStatus) bool { return app.Ready+app.Ended >= app.W
 
 // checkServing returns an error until the server has joined and caught up (Raft Index), and previously healthy apps have recovered.
 func checkServing(before, current api.Status) error {
-	if self := FindMember(current, current.Node); current.Cluster == "" || !current.Quorum || self.Status != "alive" || self.Role == "" ||
+	if self := FindMember(current, current.Node); current.Cluster == "" ||
+		!current.Quorum ||
+		self.Status != "alive" ||
+		self.Role == "" ||
 		current.Index < before.Index {
 		return errors.New("it has not joined the cluster; run there: meshnode doctor")
 	}
@@ -55,8 +58,11 @@ func checkServing(before, current api.Status) error {
 	}
 	for _, app := range current.Apps {
 		i := slices.IndexFunc(before.Apps, func(old api.AppStatus) bool { return old.App == app.App })
-		if i >= 0 && before.Apps[i].Workers > 0 && hasAllWorkers(before.Apps[i]) && !app.Stopped &&
-			(!hasAllWorkers(app) || app.Workers == 0 && before.Apps[i].Ready > 0) {
+		if i >= 0 &&
+			before.Apps[i].Workers > 0 &&
+			hasAllWorkers(before.Apps[i]) &&
+			!app.Stopped &&
+			(!hasAllWorkers(app) || (app.Workers == 0 && before.Apps[i].Ready > 0)) {
 			return fmt.Errorf("%s has %d of %d workers ready; see: meshnode describe %s", app.App, app.Ready, app.Workers,
 				api.ShellQuote(app.App))
 		}

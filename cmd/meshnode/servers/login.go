@@ -112,7 +112,7 @@ func (c *Cluster) findBinaryForCPU(cpu string) (string, error) {
 		return "", fmt.Errorf("there is no program for its CPU %s; build one there, and run: meshnode server setup", cpu)
 	}
 	self, err := filepath.EvalSymlinks(c.opts.Executable)
-	if err != nil || local.HasNode && arch == runtime.GOARCH {
+	if err != nil || (local.HasNode && arch == runtime.GOARCH) {
 		return self, err
 	}
 	for _, dir := range []string{".", "../lib/meshnode"} {

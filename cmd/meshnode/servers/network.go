@@ -79,7 +79,7 @@ func (a *addOperation) listNetworks(targets network) (all []network, _ error) {
 	if addr := targets[first].Addr.Addr(); !addr.IsUnspecified() {
 		addresses = append(addresses, addr)
 	}
-	if len(addresses) == 0 || len(a.lastStatus.Members) == 1 && first.Variables["advertise"] == "" { // a lone server can switch addresses
+	if len(addresses) == 0 || (len(a.lastStatus.Members) == 1 && first.Variables["advertise"] == "") { // a lone server can switch addresses
 		addresses = slices.Compact(append(addresses, first.Addresses...))
 	}
 	for _, ip := range addresses {
@@ -129,7 +129,8 @@ func (a *addOperation) chooseNetwork(targets network) (best blockedSources, _ er
 			a.network = n
 			return nil, err
 		}
-		if reachesSSH && !bestReachesSSH || best == nil && !n.isMixed() {
+		if (reachesSSH && !bestReachesSSH) ||
+			(best == nil && !n.isMixed()) {
 			a.network, best, bestReachesSSH = n, blocked, reachesSSH
 		}
 	}
@@ -145,7 +146,7 @@ func (a *addOperation) probeNetwork(n network) (blocked blockedSources, reachesS
 	var mu sync.Mutex
 	blocked, reachesSSH = blockedSources{}, true
 	err = forEach(a.listPeers(), func(from *server) error {
-		others := slices.DeleteFunc(a.listPeers(), func(to *server) bool { return to == from || to.isMember() && from.isMember() })
+		others := slices.DeleteFunc(a.listPeers(), func(to *server) bool { return to == from || (to.isMember() && from.isMember()) })
 		var targets []setup.Target
 		for _, to := range others {
 			targets = append(targets, n[to])
@@ -206,11 +207,12 @@ func (a *addOperation) checkFirewall(s *server, blocked []netip.Addr) error {
 	rules, err := callAgent(s, setup.PlanRules, access)
 	closed := fmt.Sprintf("%s is closed to %s", a.network[s].Addr, joinAddresses(access.Peers))
 	switch {
-	case err != nil || len(blocked) == 0 && (len(rules.Commands) == 0 || a.Force):
+	case err != nil ||
+		(len(blocked) == 0 && (len(rules.Commands) == 0 || a.Force)):
 		return err
 	case len(blocked) == 0:
 		return fmt.Errorf("its firewall keeps visitors out; add -open-firewall, or -force, or run there: %s", formatRules(rules))
-	case len(rules.Commands) == 0 || rules.Persistent && a.OpenFirewall:
+	case len(rules.Commands) == 0 || (rules.Persistent && a.OpenFirewall):
 		return fmt.Errorf("%s; allow TCP and UDP to that port in your provider's firewall; %s", closed, natHint)
 	}
 	return closedPortError(closed, rules)

@@ -24,7 +24,7 @@ func (c *Cluster) resetFormerMembers() error {
 
 func (c *Cluster) isInContext(s *server) bool {
 	saved := c.savedContext
-	return saved.Cluster == s.Status.Cluster || saved.Cluster == "" && slices.Contains(saved.Addresses, s.addr)
+	return saved.Cluster == s.Status.Cluster || (saved.Cluster == "" && slices.Contains(saved.Addresses, s.addr))
 }
 
 func isFormerMember(s *server, members []*server) bool {
@@ -36,8 +36,12 @@ func isFormerMember(s *server, members []*server) bool {
 	return slices.ContainsFunc(members, func(m *server) bool {
 		// A cluster that was restored with an earlier key has it too. An emptied founder has founded an empty one, and any other
 		// emptied server of the context fails to start.
-		hasNoCluster := s.IsRemoved || !s.HasState || s.Status.Cluster == m.Status.Cluster && !s.Status.Quorum ||
-			s.Status.Node != "" && len(s.Status.Apps) == 0 && len(s.Status.Members) <= 1 || s.savedNode != "" && !s.isMember()
-		return s.IsRemoved && s.Key == m.Key || hasNoCluster && slices.Contains(m.FormerKeys, hex.EncodeToString(fingerprint))
+		hasNoCluster := s.IsRemoved ||
+			!s.HasState ||
+			(s.Status.Cluster == m.Status.Cluster && !s.Status.Quorum) ||
+			(s.Status.Node != "" && len(s.Status.Apps) == 0 && len(s.Status.Members) <= 1) ||
+			(s.savedNode != "" && !s.isMember())
+		return (s.IsRemoved && s.Key == m.Key) ||
+			(hasNoCluster && slices.Contains(m.FormerKeys, hex.EncodeToString(fingerprint)))
 	})
 }

@@ -34,7 +34,12 @@ func (c *Cluster) PlanRemoval(ctx context.Context, name string) (*Removal, error
 		return nil, err
 	}
 	r := &Removal{cluster: c, Node: FindMember(members[0].Status, name).Node}
-	r.logins = c.filterServers(func(s *server) bool { return s.inArgs || s.ssh.Host == name || s.addr == name || s.savedNode == name })
+	r.logins = c.filterServers(func(s *server) bool {
+		return s.inArgs ||
+			s.ssh.Host == name ||
+			s.addr == name ||
+			s.savedNode == name
+	})
 	for _, s := range r.logins {
 		if s.Key != "" && s.Key != members[0].Key && s.inArgs {
 			return nil, fmt.Errorf("%s belongs to another cluster; name that with -context", s.ssh.Host)
@@ -82,7 +87,8 @@ func (s *server) findNode(status api.Status) string {
 		addr, _ := netip.ParseAddrPort(m.Addr) // the zero value matches nothing
 		// Match by IP only if the member is down: a server of another cluster may have the same private IP.
 		hasSameAddr := m.Status != "alive" && slices.Contains(s.Addresses, addr.Addr())
-		if hasSameAddr || !s.isReachable() && (s.ssh.Host == m.Node || s.ssh.Host == addr.Addr().String()) {
+		if hasSameAddr ||
+			(!s.isReachable() && (s.ssh.Host == m.Node || s.ssh.Host == addr.Addr().String())) {
 			return m.Node
 		}
 	}
@@ -108,7 +114,7 @@ func (r *Removal) CheckDNSRecords(ctx context.Context) (warnings []string) {
 	for host, found := range dns.FindAll(ctx, ListHosts(r.Status.Apps)) {
 		found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !slices.Contains(serverIPs, ip) })
 		switch {
-		case len(found) == 0 || name != "" && dns.IsAliasOf(ctx, host, name):
+		case len(found) == 0 || (name != "" && dns.IsAliasOf(ctx, host, name)):
 		case name != "" && dns.IsBareDomain(host): // a flattened alias looks like plain records
 			warnings = append(warnings, fmt.Sprintf("%s leads to %s; unless it is an ALIAS of %s, delete that DNS record first", host,
 				joinAddresses(found), name))
@@ -142,7 +148,7 @@ func (r *Removal) Run(ctx context.Context) error {
 			return err
 		case r.Node == "":
 			return r.keepOutForgotten(ctx)
-		case m.Node == "" || m.Status == "left" && m.Role == "":
+		case m.Node == "" || (m.Status == "left" && m.Role == ""):
 			return nil
 		}
 		return fmt.Errorf("%s is still a member; see: meshnode status", r.Node)

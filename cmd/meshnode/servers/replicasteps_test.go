@@ -57,7 +57,8 @@ func (m *replicaModel) applyStep(set api.ReplicaSet, step setup.ReplicaStep, nod
 	f := m.facts[node]
 	switch step {
 	case setup.SetDataAside, setup.RunAlone:
-		if step == setup.SetDataAside && f.IsPrimary || m.stored.Has(node) && f.Member == m.stored.Find(node).Name {
+		if (step == setup.SetDataAside && f.IsPrimary) ||
+			(m.stored.Has(node) && f.Member == m.stored.Find(node).Name) {
 			m.t.Fatalf("%q has hit %s, which has the data or is a member", step, node)
 		}
 		return dbsetup.ReplicaFacts{IsPrimary: f.IsPrimary}

@@ -271,7 +271,9 @@ func (r *Replicator) listFormerMembers() (nodes []string) {
 		if r.isRedis() {
 			isUsed = node == cmp.Or(r.set.Primary, r.redis.Node)
 		}
-		if f.IsMember && !r.set.Has(node) && (f.Set == r.set.Name || !isUsed) {
+		if f.IsMember &&
+			!r.set.Has(node) &&
+			(f.Set == r.set.Name || !isUsed) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -92,7 +92,8 @@ func (r *Replicator) keepOneMember(node string) error {
 		return fmt.Errorf("another server than %s has the primary of %s; repeat the command without -on-node", node, r.name())
 	case r.facts[node].HasLostFiles && slices.ContainsFunc(others, hasData):
 		return fmt.Errorf("%s has lost the files of %s; wait until another server has the primary: meshnode status", node, r.name())
-	case !wasPrimary && !r.Force, !wasPrimary && !hasData(node) && slices.ContainsFunc(others, hasData):
+	case !wasPrimary &&
+		!r.Force, !wasPrimary && !hasData(node) && slices.ContainsFunc(others, hasData):
 		return fmt.Errorf("%s has no primary; start its servers, or go on with the data of one that is up, which may lack the last "+
 			"writes: %s -force -on-node NAME", r.name(), r.formatUndoCommand())
 	}

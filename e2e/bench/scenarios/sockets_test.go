@@ -38,13 +38,20 @@ type socketCluster interface {
 
 func listSocketScenarios() []socketScenario {
 	recovers := func(all, last crowd.Figures) bool {
-		return last.Messages >= 0.99 && all.Pages >= 0.99 && all.Reconnects <= 0.7 && all.Abrupt == 0
+		return last.Messages >= 0.99 &&
+			all.Pages >= 0.99 &&
+			all.Reconnects <= 0.7 &&
+			all.Abrupt == 0
 	}
 	return []socketScenario{
 		{"grow", 2, 550, time.Second, 5, func(c socketCluster) { c.addServer(); c.addServer() }, recovers},
 		{"return", 3, 550, time.Second, 5, socketCluster.restartLastServer, recovers},
 		{"deploy", 3, 3000, 20 * time.Second, 15, socketCluster.reload, func(all, _ crowd.Figures) bool {
-			return all.Peak <= 0.1 && all.Abrupt == 0 && all.Pages == 1 && all.Reconnects == 1 && all.MostReconnects == 1
+			return all.Peak <= 0.1 &&
+				all.Abrupt == 0 &&
+				all.Pages == 1 &&
+				all.Reconnects == 1 &&
+				all.MostReconnects == 1
 		}},
 		{"calm", 3, 550, time.Second, 5, func(socketCluster) {}, func(all, _ crowd.Figures) bool { return all.Reconnects == 0 }},
 	}

@@ -59,7 +59,10 @@ func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 	r := &report{out: io.Discard}
 	runPool(t.Context(), runAlone(t.Context(), tests, o, r), o, r)
 	ran, err := os.ReadFile(notes)
-	if err != nil || !slices.Equal(strings.Fields(string(ran)), []string{"Timed", "Long", "Short"}) || r.passed != 3 || r.skipped != 0 {
+	if err != nil ||
+		!slices.Equal(strings.Fields(string(ran)), []string{"Timed", "Long", "Short"}) ||
+		r.passed != 3 ||
+		r.skipped != 0 {
 		t.Errorf("ran %q, %d passed, %d skipped, %v", ran, r.passed, r.skipped, err)
 	}
 }

@@ -130,7 +130,10 @@ func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
 	r.add("Next", printVerdict("PASS", "Next"), entry{})
 	ran, output, _ := r.run(2 * time.Second)
 	last := r.recorded.find(endless)
-	if !slices.Equal(ran, []string{"Endless"}) || strings.Contains(output, "FAIL") || !last.passed.IsZero() || last.took < time.Second {
+	if !slices.Equal(ran, []string{"Endless"}) ||
+		strings.Contains(output, "FAIL") ||
+		!last.passed.IsZero() ||
+		last.took < time.Second {
 		t.Errorf("ran %v, recorded %v:\n%s", ran, last, output)
 	}
 	results, err := os.ReadFile(page)

@@ -11,7 +11,10 @@ import (
 func dependOnSources(root string) error {
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		// Reading a folder records the size and the time of each file in it.
-		if err == nil && entry.IsDir() && path != root && !isSourceFolder(strings.TrimPrefix(path, root+"/")) {
+		if err == nil &&
+			entry.IsDir() &&
+			path != root &&
+			!isSourceFolder(strings.TrimPrefix(path, root+"/")) {
 			return fs.SkipDir
 		}
 		return err
@@ -20,5 +23,8 @@ func dependOnSources(root string) error {
 
 func isSourceFolder(path string) bool {
 	top, _, _ := strings.Cut(path, "/")
-	return top != ".git" && top != "bin" && top != "docs" && filepath.Base(path) != "node_modules"
+	return top != ".git" &&
+		top != "bin" &&
+		top != "docs" &&
+		filepath.Base(path) != "node_modules"
 }

@@ -94,11 +94,11 @@ func (m *cloudMock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	now, auth := time.Now(), r.Header.Get("Authorization")
 	m.requests = append(m.requests, now)
 	switch n := len(m.requests) - 1; {
-	case m.deny || auth != "Bearer mock-token" && !strings.Contains(auth, "Credential=mock-key/"):
+	case m.deny || (auth != "Bearer mock-token" && !strings.Contains(auth, "Credential=mock-key/")):
 		m.fail(w, r, m.denied)
 	case now.Before(m.blockedUntil) && hostOf(r) != m.notifiedHost:
 		m.fail(w, r, cloudError{m.transient[0].status, m.transient[0].code, 0})
-	case now.Before(m.blockedUntil) || n >= m.burst && now.Sub(m.requests[n-m.burst]) < m.window:
+	case now.Before(m.blockedUntil) || (n >= m.burst && now.Sub(m.requests[n-m.burst]) < m.window):
 		m.violations = append(m.violations, "over the rate limit: "+r.URL.Path)
 		m.fail(w, r, m.transient[0])
 	case len(m.failures) > 0 && r.Method != http.MethodGet && r.FormValue("Action") != "DescribeAddresses":

@@ -59,7 +59,7 @@ func TestCloudTXT(t *testing.T) {
 				c.T.Fatalf("%v: %v: %s", step, err, out)
 			}
 			c.mock.withLock(func() { // the change is complete when the program ends
-				if got := c.mock.txtValues(name); got != step[2] || step[0] == "add" && time.Now().Before(c.mock.inSync) {
+				if got := c.mock.txtValues(name); got != step[2] || (step[0] == "add" && time.Now().Before(c.mock.inSync)) {
 					c.T.Errorf("after %v the provider has %q, and is in sync in %s", step, got, time.Until(c.mock.inSync))
 				}
 			})

@@ -62,7 +62,8 @@ func TestInterruptedDeploys(t *testing.T) {
 		p.Write("VERSION", version)
 		victim, succeeded := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(deployTime))))
 		running := settledVersion(p, nodes)
-		if (running != version && (succeeded || !slices.Contains(possible, running))) || strings.Contains(running, "breaks") {
+		if (running != version && (succeeded || !slices.Contains(possible, running))) ||
+			strings.Contains(running, "breaks") {
 			t.Fatalf("deploy %s after %v, %s killed, success reported: %t: the apps run %s", version, possible, victim, succeeded, running)
 		}
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", psql+` -c "select version from runs order by 1"`).Output()
@@ -109,7 +110,10 @@ func interrupt(p *project.Project, nodes []*lab.Node, random *rand.Rand, after t
 func settledVersion(p *project.Project, nodes []*lab.Node) (version string) {
 	lab.Eventually(p.T, 2*time.Minute, func() error {
 		s, err := nodes[0].Status()
-		if err != nil || len(s.Deployments) > 0 || !s.Quorum || suite.CheckAgreed(nodes[0]) != nil {
+		if err != nil ||
+			len(s.Deployments) > 0 ||
+			!s.Quorum ||
+			suite.CheckAgreed(nodes[0]) != nil {
 			return fmt.Errorf("the cluster is not at rest: %+v: %w", s.Deployments, err)
 		}
 		workers, err := nodes[0].Workers()

@@ -102,7 +102,7 @@ func (a *largeApps) awaitWorkers() {
 		<-pace
 		workers, err := a.nodes[0].Workers()
 		for _, w := range workers {
-			if w.Status != api.WorkerReady || w.App == "db" && w.Node != a.database {
+			if w.Status != api.WorkerReady || (w.App == "db" && w.Node != a.database) {
 				return fmt.Errorf("%s is %s on %s", w.App, w.Status, w.Node)
 			}
 		}

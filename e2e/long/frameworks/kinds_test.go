@@ -190,7 +190,7 @@ func TestKinds(t *testing.T) {
 			t.Cleanup(func() { nodes[0].Run("delete", "all") })
 			for _, text := range []string{"first-text", "second-text"} {
 				r := nodes[0].RunLong(dir, "deploy", "-host", host, "-tls", "off")
-				if r.Code != 0 || text == "first-text" && !strings.Contains(r.Err, k.wantOutput) {
+				if r.Code != 0 || (text == "first-text" && !strings.Contains(r.Err, k.wantOutput)) {
 					t.Fatalf("exit code %d, and it should say %q\n%s%s", r.Code, k.wantOutput, r.Out, r.Err)
 				}
 				if strings.Contains(r.Err, "one worker") {

@@ -247,7 +247,10 @@ func TestAtScaleLogs(t *testing.T) {
 			}
 			progress += strings.Count(lines.Text(), "% searched")
 		}
-		if err := c.Wait(); err != nil || out.String() != "timeout 1\ntimeout 2\ntimeout 3\n" || first == 0 || progress == 0 {
+		if err := c.Wait(); err != nil ||
+			out.String() != "timeout 1\ntimeout 2\ntimeout 3\n" ||
+			first == 0 ||
+			progress == 0 {
 			t.Errorf("%s: %q, %v", pattern, out, err)
 		}
 		t.Logf("%s: first match after %v, all after %v (CPU %v), %d lines of progress", pattern,

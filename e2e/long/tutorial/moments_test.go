@@ -67,7 +67,8 @@ func TestTwentyMomentsAcrossAFailoverAndARestore(t *testing.T) {
 			if isDue {
 				due++
 			}
-			if (isDue && !stored[number]) || (stored[number] && (o.Begun.After(at) || isUndone)) {
+			if (isDue && !stored[number]) ||
+				(stored[number] && (o.Begun.After(at) || isUndone)) {
 				t.Fatalf("at %v, the order %d (%+v) is stored: %t", at, number, o, stored[number])
 			}
 		}

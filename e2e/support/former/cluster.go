@@ -268,7 +268,7 @@ func (c *oldCluster) checkColdStart(configuration string) {
 		}
 		for _, app := range oldApps {
 			a, err := lab.Get(c.l.Client(true), n.URL(app.port, "/"))
-			if err != nil || app.name == "several" && a.Version != "hello sesame" {
+			if err != nil || (app.name == "several" && a.Version != "hello sesame") {
 				c.t.Errorf("from cold, %s at %s: %+v %v", app.name, n.Name, a, err)
 			}
 		}

@@ -27,7 +27,9 @@ func Parse(text string) []Promise {
 	for i, line := range strings.Split(text, "\n") {
 		cells := strings.Split(strings.Trim(line, "|"), "|")
 		first := strings.TrimSpace(cells[0])
-		isHeading := first == "promise" || first == "---" || strings.HasPrefix(first, "**") && strings.HasSuffix(line, "| | |")
+		isHeading := first == "promise" ||
+			first == "---" ||
+			(strings.HasPrefix(first, "**") && strings.HasSuffix(line, "| | |"))
 		if !strings.HasPrefix(line, "|") || isHeading {
 			continue
 		}

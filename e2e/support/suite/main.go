@@ -55,7 +55,11 @@ func MainLong(m *testing.M, takes time.Duration) int {
 	flag.Parse()
 	*long = true
 	limit, err := time.ParseDuration(testFlag("timeout"))
-	if err == nil && limit > 0 && limit <= takes && testFlag("list") == "" && !testing.Short() {
+	if err == nil &&
+		limit > 0 &&
+		limit <= takes &&
+		testFlag("list") == "" &&
+		!testing.Short() {
 		fmt.Printf("this suite takes up to %.0f minutes, and go test would end it after %s; add -timeout=0\n", takes.Minutes(), limit)
 		return 1
 	}

@@ -74,7 +74,8 @@ func (s *Segment) AwaitHealthy() *lab.Node {
 		n.Voters(90*time.Second, len(s.Nodes), (len(s.Nodes)-1)|1)
 		lab.Eventually(s.T, time.Minute, func() error {
 			status, err := n.Status()
-			if leader = status.Leader; err == nil && (leader == "" || len(status.Apps) == 0 || status.Apps[0].Ready < len(s.Nodes)) {
+			if leader = status.Leader; err == nil &&
+				(leader == "" || len(status.Apps) == 0 || status.Apps[0].Ready < len(s.Nodes)) {
 				return fmt.Errorf("leader %q, apps %+v", leader, status.Apps)
 			}
 			return err

@@ -61,7 +61,8 @@ func (e *evidence) findCorrection(alone bool) (netip.Addr, time.Time) {
 	}
 	currentAddr, _ := e.host.findByIP(e.current)
 	switch unproven := alone && !e.confirmed; {
-	case observed.IsValid() && (unproven || e.mismatch.Direct && e.lastMismatch.Sub(e.firstMismatch) >= longWait):
+	case observed.IsValid() &&
+		(unproven || (e.mismatch.Direct && e.lastMismatch.Sub(e.firstMismatch) >= longWait)):
 		return observed, time.Time{}
 	case unproven && (currentAddr.isLastResort() || e.current.IsLoopback()):
 		return e.host.findGood(), time.Time{}

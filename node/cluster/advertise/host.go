@@ -96,7 +96,10 @@ func (h Host) findStable(local netip.Addr) netip.Addr {
 		return h.findGoodInSubnet(local)
 	case a.Expiring:
 		return cmp.Or(h.findGoodInSubnet(local), h.findBest(func(b Address) bool {
-			return !b.Expiring && b.Interface == a.Interface && b.Prefix.Addr().Is6() == local.Is6() && b.isPublic() == a.isPublic()
+			return !b.Expiring &&
+				b.Interface == a.Interface &&
+				b.Prefix.Addr().Is6() == local.Is6() &&
+				b.isPublic() == a.isPublic()
 		}), local)
 	}
 	return local

@@ -31,7 +31,10 @@ func ReadHost() (Host, error) {
 	var host Host
 	for _, a := range all {
 		i := slices.IndexFunc(links, func(l net.Interface) bool { return l.Index == a.Index })
-		if !a.Prefix.Addr().IsGlobalUnicast() || i < 0 || a.Flags&unix.IFA_F_TENTATIVE != 0 || a.IsFloating {
+		if !a.Prefix.Addr().IsGlobalUnicast() ||
+			i < 0 ||
+			a.Flags&unix.IFA_F_TENTATIVE != 0 ||
+			a.IsFloating {
 			continue
 		}
 		temporary := a.Prefix.Addr().Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0 // for IPv4 this bit means "secondary"
@@ -84,5 +87,7 @@ func watchHost(ctx context.Context, onChange func()) error {
 // isRelevantChange filters out the constant renewals of floating addresses and the link-local addresses of containers.
 func isRelevantChange(m netlink.Message) bool {
 	a, err := address.ParseInterfaceAddress(m)
-	return err == nil && a.Prefix.Addr().IsGlobalUnicast() && (m.Header.Type == unix.RTM_DELADDR || !a.IsFloating)
+	return err == nil &&
+		a.Prefix.Addr().IsGlobalUnicast() &&
+		(m.Header.Type == unix.RTM_DELADDR || !a.IsFloating)
 }

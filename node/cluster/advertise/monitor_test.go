@@ -36,7 +36,10 @@ func TestDoubtLastsUntilTheAddressHasAContact(t *testing.T) {
 		}
 	}
 	o.Host = o.Host[1:]
-	if f = New(o); !f.IsMissing() || !f.IsInDoubt() || f.RecordContact(Contact{Local: parseIP("10.0.0.3")}) || len(f.wake) == 0 {
+	if f = New(o); !f.IsMissing() ||
+		!f.IsInDoubt() ||
+		f.RecordContact(Contact{Local: parseIP("10.0.0.3")}) ||
+		len(f.wake) == 0 {
 		t.Error("want a missing address to be in doubt and unusable, and a contact to wake the follower")
 	}
 }

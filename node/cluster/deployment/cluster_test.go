@@ -162,7 +162,11 @@ func (c *simCluster) tickServer(s *simServer) {
 func (c *simCluster) beginStep(s *simServer, app spec.App, fails bool) {
 	run, claimed := app.Step.RunOn(s.name)
 	switch {
-	case claimed && run.Token == s.token && !run.Ended && app.Step.State != spec.Failed && s.started[app.Name] < app.Release:
+	case claimed &&
+		run.Token == s.token &&
+		!run.Ended &&
+		app.Step.State != spec.Failed &&
+		s.started[app.Name] < app.Release:
 		key := fmt.Sprint(app.Env["V"], "/", app.Release, "/")
 		if app.Placement.Total == 0 {
 			key += s.name

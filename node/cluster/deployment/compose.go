@@ -36,8 +36,9 @@ func SummarizeActivity(app string, reports map[string]api.LocalStatus) (a Activi
 		a.Ended = a.Ended || report.Progress[app].Ended > 0
 		a.Failed = a.Failed || report.Progress[app].State == api.StateFailed
 		for _, w := range report.Workers {
-			a.Ready = a.Ready || w.App == app && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby)
-			a.Alive = a.Alive || w.App == app && w.PID > 0
+			a.Ready = a.Ready ||
+				(w.App == app && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby))
+			a.Alive = a.Alive || (w.App == app && w.PID > 0)
 		}
 	}
 	return a
@@ -83,12 +84,16 @@ func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, ma
 	if exists {
 		item.Before = &old
 		started := old.Stopped && !want.Stopped
-		item.Renew = w.Renew && !want.Stopped && !want.Job() || started && (want.Job() || runsSteps && want.LooksLikeStep())
-		item.Renew = item.Renew || old.IsScheduleOff() && want.Job() && !want.IsScheduleOff() // its earlier times are not missed
+		item.Renew = (w.Renew && !want.Stopped && !want.Job()) ||
+			(started &&
+				(want.Job() || (runsSteps && want.LooksLikeStep())))
+		item.Renew = item.Renew ||
+			(old.IsScheduleOff() && want.Job() && !want.IsScheduleOff()) // its earlier times are not missed
 	}
 	switch {
 	case !exists || old.Stopped:
-	case old.Step.State != spec.Failed && (activity.Ready || activity.Ended || !old.Step.IsZero()):
+	case old.Step.State != spec.Failed &&
+		(activity.Ready || activity.Ended || !old.Step.IsZero()):
 		item.Condition = spec.Serving
 	default:
 		item.Condition = spec.Broken
@@ -97,7 +102,10 @@ func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, ma
 	switch {
 	case item.Role.RunsStep():
 		decideStepRun(&item, c, activity, runsSteps)
-	case want.Stopped && want.Restart.Off && !want.Job() && !old.Step.IsZero(): // keep the step record, or `start` would run the step
+	case want.Stopped &&
+		want.Restart.Off &&
+		!want.Job() &&
+		!old.Step.IsZero(): // keep the step record, or `start` would run the step
 		if item.Role = spec.RoleIdleStep; old.Step.State == spec.Failed {
 			item.Condition = spec.Broken
 		}
@@ -136,27 +144,36 @@ func decideStepRun(item *spec.Item, c *spec.Cluster, activity Activity, runsStep
 		newest = past.App
 	}
 	unchanged := newest.SameProcess(*item.Want)
-	failed := newest.Step.State == spec.Failed || newest.Step.State == spec.Running || newest.Step.IsZero() && activity.Failed
+	failed := newest.Step.State == spec.Failed ||
+		newest.Step.State == spec.Running ||
+		(newest.Step.IsZero() && activity.Failed)
 	switch {
 	case !runsSteps:
 		item.Role = spec.RoleIdleStep
 	case unchanged && failed:
 		item.Renew = true
 	case item.Renew:
-	case unchanged && !newest.Step.IsZero() || !item.MakesRelease():
+	case (unchanged && !newest.Step.IsZero()) || !item.MakesRelease():
 		item.Role = spec.RoleIdleStep
 	}
 }
 
 // isIndependent reports whether an app can change in parallel with others: it needs no port that another app may have to release first.
 func isIndependent(old, app spec.App) bool {
-	return app.Stopped || old.Name != "" && !old.Stopped && slices.Equal(old.Listen, app.Listen) && !mayRefuseClients(old)
+	return app.Stopped ||
+		(old.Name != "" &&
+			!old.Stopped &&
+			slices.Equal(old.Listen, app.Listen) &&
+			!mayRefuseClients(old))
 }
 
 // mayRefuseClients reports whether an app stops before its replacement starts (Alone) and may bind its own port, which is then closed. A
 // later app that connects at startup would fail. On a port held by the node, clients wait instead.
 func mayRefuseClients(app spec.App) bool {
-	return app.Alone() && len(app.Listen)+len(app.Learned) == 0 && !app.Process.Fork && !app.Job()
+	return app.Alone() &&
+		len(app.Listen)+len(app.Learned) == 0 &&
+		!app.Process.Fork &&
+		!app.Job()
 }
 
 // chooseCanaries marks the apps that run on every server as canaries, and defers other running apps until the promotion. It returns false
@@ -166,8 +183,9 @@ func chooseCanaries(d *spec.Deployment) bool {
 	for i := range d.Items {
 		if item := &d.Items[i]; item.Role == "" && item.Condition == spec.Serving {
 			item.Canary = item.Want.Placement.Total == 0 && !item.Want.Job()
-			item.Deferred, found = !item.Canary, found || item.Canary && item.MakesRelease()
-			needed = needed || item.Deferred && item.MakesRelease() && !item.Want.Job()
+			item.Deferred, found = !item.Canary, found || (item.Canary && item.MakesRelease())
+			needed = needed ||
+				(item.Deferred && item.MakesRelease() && !item.Want.Job())
 		}
 	}
 	if !found { // nothing would wait for a promotion

@@ -17,7 +17,10 @@ func Convert(wanted []DesiredApp, renamed map[string]string, state *spec.Cluster
 		}
 	}
 	for _, w := range wanted {
-		if old := state.Apps.Get(w.App.Name); old.Process.User != "" && !old.Stopped && !old.Bundle.IsZero() && !old.HasOwnUser() {
+		if old := state.Apps.Get(w.App.Name); old.Process.User != "" &&
+			!old.Stopped &&
+			!old.Bundle.IsZero() &&
+			!old.HasOwnUser() {
 			found.Loss = cmp.Or(found.Loss, "the workers of "+old.Name+" run as "+old.Process.User+", and would lose their files meanwhile")
 		}
 	}
@@ -40,7 +43,9 @@ func NewObstacleQuery(wanted []DesiredApp, renamed map[string]string, state *spe
 		app, old := w.App, state.Apps.Get(cmp.Or(renamed[w.App.Name], w.App.Name))
 		p := app.Protection()
 		// A client that comes rarely may not have come since the node's last start.
-		if state.HasUndecidedPort(app) && !app.Stopped && (p.OutsideClient == "" || p.OutsideClient == spec.UnknownClient) {
+		if state.HasUndecidedPort(app) &&
+			!app.Stopped &&
+			(p.OutsideClient == "" || p.OutsideClient == spec.UnknownClient) {
 			query.OpenSites = append(query.OpenSites, old.Name)
 		}
 		if app.Bundle.IsZero() || app.Stopped {
@@ -94,7 +99,10 @@ func ListConversionNotes(wanted []DesiredApp, before *spec.Cluster) (notes []str
 	for _, w := range wanted {
 		app := w.App
 		old, exists := before.Apps.Lookup(app.Name)
-		if exists && app.HasOwnUser() && !old.HasOwnUser() && app.RunsAsNode() {
+		if exists &&
+			app.HasOwnUser() &&
+			!old.HasOwnUser() &&
+			app.RunsAsNode() {
 			notes = append(notes, app.Name+" gets its project's own user in place of root; user: root, or -user root, keeps that")
 		}
 		if exists && app.Protection().IsClosed && !old.Protection().IsClosed {

@@ -364,7 +364,10 @@ func TestRollbackKeepsScaleAndRestoresVariables(t *testing.T) {
 	past.Stopped, past.Process.SecretEnv = true, map[string]string{"KEY": "old"}
 	now.Workers, now.Process.SecretEnv = 7, map[string]string{"KEY": "new", "V": "secret", "LATER": "x"}
 	back, want := RestoreRelease(past, now), map[string]string{"KEY": "old", "LATER": "x"}
-	if back.Stopped || back.Workers != 7 || back.Env["V"] != "1" || !maps.Equal(back.Process.SecretEnv, want) {
+	if back.Stopped ||
+		back.Workers != 7 ||
+		back.Env["V"] != "1" ||
+		!maps.Equal(back.Process.SecretEnv, want) {
 		t.Errorf("got %+v, want 7 running workers, V=1 and the secrets %v", back, want)
 	}
 }

@@ -59,7 +59,8 @@ func (o Owner) Check(apps []spec.App, c *spec.Cluster, all api.Projects) error {
 	for _, p := range all.Projects {
 		for _, app := range apps {
 			old := c.Apps.Get(app.Name)
-			changesProject := old.ProjectName() == p.Name && old.Bundle.Name != app.Bundle.Name || old.Name == "" && p.Name == o.Project
+			changesProject := (old.ProjectName() == p.Name && old.Bundle.Name != app.Bundle.Name) ||
+				(old.Name == "" && p.Name == o.Project)
 			if changesProject && !o.Splits && o.isUnrelatedTo(p, apps) {
 				return api.Errorf(api.CodeConflict, "deploy again with the current version of meshnode, which keeps projects apart",
 					"%s would become part of the project %s, which comes from %s", app.Name, p.Name, p.Source.Origins.Latest())
@@ -91,7 +92,10 @@ func (o Owner) isUnrelatedTo(p api.Project, apps []spec.App) bool {
 		}
 	}
 	return o.Origins.IsOtherRepository(p.Source.Origins) ||
-		hasMain && !sharesMain && slices.ContainsFunc(p.Apps, isMain) && !o.Origins.SharesName(p.Source.Origins)
+		(hasMain &&
+			!sharesMain &&
+			slices.ContainsFunc(p.Apps, isMain) &&
+			!o.Origins.SharesName(p.Source.Origins))
 }
 
 func (o Owner) checkConflict(app, old spec.App, p api.Project, other api.Outline) error {
@@ -100,7 +104,7 @@ func (o Owner) checkConflict(app, old spec.App, p api.Project, other api.Outline
 			"%s would get the shared folder of %s, which belongs to the project %s", app.Name, other.Name, p.Name)
 	}
 	// Two copies of the same code may hand a host over, as in a blue-green deploy.
-	if len(o.Origins) == 0 || o.Origins.SharesName(p.Source.Origins) && !o.Origins.IsOtherRepository(p.Source.Origins) {
+	if len(o.Origins) == 0 || (o.Origins.SharesName(p.Source.Origins) && !o.Origins.IsOtherRepository(p.Source.Origins)) {
 		return nil
 	}
 	oldSites := api.OutlineOf(old).Sites

@@ -99,8 +99,11 @@ func nextToBegin(d spec.Deployment, phases map[string]phase) (spec.Item, bool) {
 		switch {
 		case item.State.IsFinal(), item.State == spec.Waiting && item.Deferred && d.Hold > 0, phases[item.App] == phaseHeld:
 		case item.State == spec.Waiting:
-			blocked := stepRunning || unfinished >= d.Parallel || item.Role.RunsStep() && unfinished > 0 || (exclusive || item.Exclusive) &&
-				unready > 0
+			blocked := stepRunning ||
+				unfinished >= d.Parallel ||
+				(item.Role.RunsStep() && unfinished > 0) ||
+				((exclusive || item.Exclusive) &&
+					unready > 0)
 			return item, !blocked
 		default:
 			unfinished++

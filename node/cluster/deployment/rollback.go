@@ -13,7 +13,9 @@ import (
 func PlanRollback(project string, c *spec.Cluster, filesOnly bool) ([]DesiredApp, error) {
 	desired, err := applyUndo(findUndo(project, c), project, c)
 	changes := slices.ContainsFunc(desired, func(w DesiredApp) bool { return !c.Apps.Get(w.App.Name).SameSettings(w.App) })
-	if err == nil && KeepsFiles(desired, c) && (filesOnly || !changes) {
+	if err == nil &&
+		KeepsFiles(desired, c) &&
+		(filesOnly || !changes) {
 		if earlier := undoLastBundle(project, c); len(earlier) > 0 {
 			return applyUndo(append(earlier, undoAddedApps(project, earlier, c)...), project, c)
 		}
@@ -45,7 +47,10 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []Desi
 			continue
 		}
 		// Release 0 means a new app, but is also recorded for an app stopped by a rollback. Served finds its last accepted release.
-		if last, served := c.Served(undo.App); undo.Release == 0 && !undo.Switches && served && last.App.Bundle.Name != cur.Bundle.Name {
+		if last, served := c.Served(undo.App); undo.Release == 0 &&
+			!undo.Switches &&
+			served &&
+			last.App.Bundle.Name != cur.Bundle.Name {
 			undo.Release = last.App.Release
 		}
 		app := cur.Clone()
@@ -113,7 +118,8 @@ func undoAddedApps(project string, others []spec.Undo, c *spec.Cluster) (undo []
 	bundleName := c.Apps.Get(others[0].App).Bundle.Name
 	for _, app := range c.AppsOf(project) {
 		first, kept := c.Past(app.Name, 1)
-		if app.Bundle.Name == bundleName && (app.Release == 1 || kept && first.App.Bundle.Name == bundleName) &&
+		if app.Bundle.Name == bundleName &&
+			(app.Release == 1 || (kept && first.App.Bundle.Name == bundleName)) &&
 			!slices.ContainsFunc(others, func(u spec.Undo) bool { return u.App == app.Name }) {
 			undo = append(undo, spec.Undo{App: app.Name})
 		}
@@ -152,7 +158,8 @@ func WarnOfStrandedFiles(desired []DesiredApp, c *spec.Cluster, data spec.DataMa
 	for _, w := range desired {
 		app, rule := w.App.WithFoundData(data), w.App.Placement
 		stranded := slices.DeleteFunc(data.ServersOf(app.Bundle), func(node string) bool {
-			return (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) && (rule.Total == 0 || app.Placed[node] > 0)
+			return (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) &&
+				(rule.Total == 0 || app.Placed[node] > 0)
 		})
 		if len(stranded) > 0 && app.HasOwnFiles() && c.Apps.Get(app.Name).Stopped {
 			notes = append(notes, app.DescribeLeftFiles(stranded))

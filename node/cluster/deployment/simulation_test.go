@@ -115,7 +115,9 @@ func (c *simCluster) hasConverged() bool {
 	for _, s := range c.servers {
 		for name, app := range c.state().Apps.All() {
 			slot := s.slots[name]
-			if s.seen != c.state() || s.wants(app) && (slot == nil || slot.release != app.Release || slot.state == "starting") {
+			if s.seen != c.state() ||
+				(s.wants(app) &&
+					(slot == nil || slot.release != app.Release || slot.state == "starting")) {
 				return false
 			}
 		}

@@ -78,7 +78,9 @@ func evaluateRun(item spec.Item, app spec.App, node string, v View, t *Tracker) 
 	alive := slices.ContainsFunc(report.Workers, func(w api.WorkerStatus) bool { return w.App == app.Name && w.PID > 0 })
 	elapsed := t.trueFor("run "+app.Name, alive, v.Now)
 	switch {
-	case alive && item.Role == spec.RoleUntriedStep && (len(app.Learned) > 0 || app.Placement.Total != 1 && elapsed > untriedStepTimeout):
+	case alive &&
+		item.Role == spec.RoleUntriedStep &&
+		(len(app.Learned) > 0 || (app.Placement.Total != 1 && elapsed > untriedStepTimeout)):
 		return verdict{action: fsm.Demote}
 	case alive:
 		return verdict{}

@@ -106,7 +106,8 @@ func isPlaced(app spec.App, v View, reports []*api.LocalStatus) bool {
 	for node, workers := range app.Placed {
 		i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.Name == node })
 		down := i < 0 || v.Servers[i].Down > 0
-		if down && app.Placement.Pinned || !down && app.Placement.Allows(node, v.Servers[i].Zone, v.Servers[i].Tags) {
+		if (down && app.Placement.Pinned) ||
+			(!down && app.Placement.Allows(node, v.Servers[i].Zone, v.Servers[i].Tags)) {
 			placed += workers
 		}
 	}

@@ -36,7 +36,10 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 	}
 	for _, m := range j.Cluster.Members() {
 		// The same address with a new ID is a server whose disk was wiped. It may rejoin under its name.
-		if m.Name == from.Node && m.ID != from.ID && m.Addr != from.Addr && m.Status.Up() {
+		if m.Name == from.Node &&
+			m.ID != from.ID &&
+			m.Addr != from.Addr &&
+			m.Status.Up() {
 			if m.IsTemporary() && mesh.IsTemporary(from.ID) { // a replacement may boot before the failure is detected
 				return self, api.Errorf(api.CodeUnavailable, "", "a server named %s is still a member, at %s", from.Node, m.Addr)
 			}
@@ -54,7 +57,9 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 		return self, nil
 	}
 	conn := endpoints{local: parseIP(api.LocalAddrOf(ctx)), remote: parseIP(api.CallerOf(ctx).From)}
-	if (from.Cluster == "" || from.Cluster == self.Cluster) && self.Cluster != "" && !j.recordHello(from, conn, false) {
+	if (from.Cluster == "" || from.Cluster == self.Cluster) &&
+		self.Cluster != "" &&
+		!j.recordHello(from, conn, false) {
 		return self, api.Errorf(api.CodeUnavailable, "", "the address of %s is missing, or about to change", self.Node)
 	}
 	return self, nil
@@ -62,7 +67,10 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 
 func (j *Joiner) isLiveMember(from api.Hello) bool {
 	m, ok := j.Cluster.Members()[from.Node]
-	return ok && m.ID == from.ID && m.Addr == from.Addr && m.Status.Up()
+	return ok &&
+		m.ID == from.ID &&
+		m.Addr == from.Addr &&
+		m.Status.Up()
 }
 
 func checkVersions(a, b api.Hello) error {
@@ -108,7 +116,7 @@ func nameTakenError(node, addr string) error {
 // verifyCaller rejects a hello whose name or ID differs from the sender's certificate. Via is empty for an unidentified caller.
 func (j *Joiner) verifyCaller(ctx context.Context, from api.Hello) error {
 	peer := api.CallerOf(ctx)
-	if peer.Via == "" || peer.Certificate == from.Node && peer.Serial == from.ID {
+	if peer.Via == "" || (peer.Certificate == from.Node && peer.Serial == from.ID) {
 		return nil
 	}
 	j.incrCounter(metricFalseNames)

@@ -90,7 +90,10 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 	j.Cluster = &cluster.View{Node: opts.Settings.Node, ID: id.ID, Version: opts.Version, Logger: opts.Logger,
 		TemporaryJoined: make(chan struct{}, 1)}
 	j.Founder = !hasState && yield == nil && founds(opts.Settings)
-	j.contacts.mayBootstrap = !hasState && yield == nil && !j.Founder && !opts.Settings.Temporary
+	j.contacts.mayBootstrap = !hasState &&
+		yield == nil &&
+		!j.Founder &&
+		!opts.Settings.Temporary
 	if yield != nil {
 		j.Join = append([]string{yield.Addr}, opts.Settings.Join...)
 	}

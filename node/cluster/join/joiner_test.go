@@ -50,7 +50,11 @@ func TestRotationResealsAndRevokes(t *testing.T) {
 		}
 		out, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{})
 		key, settled := j.Keys.Settled()
-		if err != nil || !settled || key.String() == old || out.Key != printOf(key) || !slices.Equal(out.Nodes, []string{"h2"}) {
+		if err != nil ||
+			!settled ||
+			key.String() == old ||
+			out.Key != printOf(key) ||
+			!slices.Equal(out.Nodes, []string{"h2"}) {
 			t.Fatalf("got %+v, %v, settled %v; want a new key", out, err, settled)
 		}
 		c := j.Cluster.State()
@@ -95,7 +99,11 @@ func TestTokensAreListedByTheirEnd(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		got, err := d.tokens(t.Context(), api.Request{}, api.None{})
-		if err != nil || len(got) != 2 || !got[0].Expired || got[0].Uses != 2 || got[1].Expired {
+		if err != nil ||
+			len(got) != 2 ||
+			!got[0].Expired ||
+			got[0].Uses != 2 ||
+			got[1].Expired {
 			t.Fatalf("got %+v, %v; want the expired one first", got, err)
 		}
 		if err := d.revoke(t.Context(), ""); api.CodeOf(err) != api.CodeNotFound {

@@ -21,7 +21,7 @@ func CheckTemporary(s config.Settings) error {
 		_ = json.Unmarshal(raw, &id) // Open reports a damaged file
 	}
 	switch {
-	case err != nil || isMember && id.ID == "":
+	case err != nil || (isMember && id.ID == ""):
 		return nil //nolint:nilerr // Open reports that too
 	case isMember && s.Temporary && !mesh.IsTemporary(id.ID):
 		return errors.New("-temporary: this server has joined as a permanent one; " +

@@ -22,7 +22,7 @@ func setLogProgress(m *quorum.Member, status mesh.Status, l mesh.PeerLoad, index
 	recent := l.Link || time.Since(l.ReceivedAt) < maxRecordAge
 	withinLag := l.AppliedIndex > 0 && l.AppliedIndex+maxLag >= index
 	m.CaughtUp = l.Link && recent && withinLag
-	m.Behind = status == mesh.Suspect || recent && !withinLag
+	m.Behind = status == mesh.Suspect || (recent && !withinLag)
 }
 
 // manageVoters is the leader task that keeps the Raft voters in line with the gossip members.
@@ -81,7 +81,8 @@ func markGossipedFresh(loads map[string]mesh.PeerLoad) {
 func eligibleMembers(members map[string]mesh.Member, loads map[string]mesh.PeerLoad, state *spec.Cluster) []quorum.Member {
 	var out []quorum.Member
 	for _, m := range members {
-		if m.Cluster != "" && m.Cluster != state.ID || state.GaveUp(m.ID) && m.Status != mesh.Left {
+		if (m.Cluster != "" && m.Cluster != state.ID) ||
+			(state.GaveUp(m.ID) && m.Status != mesh.Left) {
 			continue
 		}
 		q := quorum.Member{ID: m.ID, Name: m.Name, Addr: m.Addr, Zone: m.Zone, Since: m.Since, Alive: m.Status.Up(),

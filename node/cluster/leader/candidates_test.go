@@ -54,7 +54,12 @@ func TestCandidatesHaveWhatGossipKnows(t *testing.T) {
 	since := time.Unix(1000, 0)
 	members := map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Addr: "10.0.0.1:7946", Zone: "a", Since: since, Status: mesh.Alive}}
 	got := eligibleMembers(members, nil, &spec.Cluster{})[0]
-	if got.ID != "h1-1" || got.Name != "h1" || got.Addr != "10.0.0.1:7946" || got.Zone != "a" || !got.Since.Equal(since) || !got.Alive {
+	if got.ID != "h1-1" ||
+		got.Name != "h1" ||
+		got.Addr != "10.0.0.1:7946" ||
+		got.Zone != "a" ||
+		!got.Since.Equal(since) ||
+		!got.Alive {
 		t.Errorf("%+v", got)
 	}
 }

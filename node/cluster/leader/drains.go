@@ -23,7 +23,9 @@ func (l *Leader) clearStaleDrains(ctx context.Context, s *store.Store) {
 			}
 			poll = time.After(placementInterval)
 			members := l.cluster.Members()
-			if m, known := members[name]; members == nil || m.ID == id || !known && s.IsServer(id) {
+			if m, known := members[name]; members == nil ||
+				m.ID == id ||
+				(!known && s.IsServer(id)) {
 				continue
 			}
 			if _, err := s.Apply(ctx, fsm.Command{Set: &fsm.Set{Values: map[string]string{key: ""}}}); err != nil && ctx.Err() == nil {

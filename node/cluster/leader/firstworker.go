@@ -67,7 +67,9 @@ func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.
 		}
 	}
 	_, isDeploying := c.DeployingProject(app.ProjectName())
-	if isDeploying || app.Rollout.Open() || server == "" && !app.IsObserved() {
+	if isDeploying ||
+		app.Rollout.Open() ||
+		(server == "" && !app.IsObserved()) {
 		return nil
 	}
 	next := app.WithObserving(false) // without a worker to look at, the packages have decided
@@ -97,7 +99,10 @@ func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.
 
 // requestFrontPage lets a site create the files that it opens only for a request, before those are counted.
 func (l *Leader) requestFrontPage(ctx context.Context, app spec.App, report api.LocalStatus) {
-	if !app.Web.IsHTTP() || app.UsesGRPC() || app.IsFileServer() || app.SkipsTrial() {
+	if !app.Web.IsHTTP() ||
+		app.UsesGRPC() ||
+		app.IsFileServer() ||
+		app.SkipsTrial() {
 		return
 	}
 	for _, w := range report.Workers {
@@ -117,7 +122,10 @@ func (l *Leader) requestFrontPage(ctx context.Context, app spec.App, report api.
 func (l *Leader) findLiveServer(c *spec.Cluster, app spec.App) string {
 	for node := range app.Placed {
 		m, known := l.cluster.Members()[node]
-		if known && m.Status.Up() && !c.IsDrained(node) && app.Placement.Allows(node, m.Zone, m.Tags) {
+		if known &&
+			m.Status.Up() &&
+			!c.IsDrained(node) &&
+			app.Placement.Allows(node, m.Zone, m.Tags) {
 			return node
 		}
 	}

@@ -243,7 +243,12 @@ func TestRolloutAndDeploymentSeeTheServers(t *testing.T) {
 		peers := roller{l: f.Leader, store: f.st}.peers(app, f.reports)
 		for _, p := range peers {
 			h1 := p.Name == "h1"
-			if p.Done || p.Proven || p.Fetching != h1 || (p.Unfit == "full") != h1 || (p.Down == time.Second) == h1 || (p.Wave > 0) != h1 {
+			if p.Done ||
+				p.Proven ||
+				p.Fetching != h1 ||
+				(p.Unfit == "full") != h1 ||
+				(p.Down == time.Second) == h1 ||
+				(p.Wave > 0) != h1 {
 				t.Errorf("got %+v", p)
 			}
 		}

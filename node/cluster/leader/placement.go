@@ -96,7 +96,7 @@ func (p *placer) placeApps(ctx context.Context) bool {
 }
 
 func needsPlacement(_ *spec.Cluster, app spec.App) bool {
-	return app.Placement.Total > 0 || len(app.Placed) > 0 && !app.StartsAlone()
+	return app.Placement.Total > 0 || (len(app.Placed) > 0 && !app.StartsAlone())
 }
 
 // planPlacement returns the app's number of workers per server. ok is false while the decision has to wait.
@@ -114,7 +114,7 @@ func (p *placer) planPlacement(ctx context.Context, app spec.App, load map[strin
 		return placed, true
 	}
 	hasFiles := !app.Bundle.IsZero()
-	if time.Since(p.gatheredAt) >= gatherInterval || hasFiles && p.filesIndex < app.Modified { // only reports show -no-workers
+	if time.Since(p.gatheredAt) >= gatherInterval || (hasFiles && p.filesIndex < app.Modified) { // only reports show -no-workers
 		if p.filesIndex = 0; hasFiles {
 			p.filesIndex = p.store.State().Index
 		}
@@ -143,7 +143,7 @@ func (p *placer) hostsNearFiles(app spec.App, load map[string]int, reports map[s
 	}
 	fileServers = slices.DeleteFunc(fileServers, func(name string) bool { // ignore servers that the operator has excluded
 		m := reports[name].Member
-		return !app.Placement.Allows(name, members[name].Zone, members[name].Tags) || m.NoWorkers && !m.Drained
+		return !app.Placement.Allows(name, members[name].Zone, members[name].Tags) || (m.NoWorkers && !m.Drained)
 	})
 	return reconcile.ApplyFileAffinity(p.candidateHosts(app, load, reports), app, fileServers, c.Apps.All())
 }
@@ -181,7 +181,7 @@ func (p *placer) canMoveFrom(app spec.App, node string) bool {
 	case app.Placement.IsMovableSingle():
 		return p.leader.leases.revokeIfExpired(node)
 	}
-	return !known || !m.Status.Up() && time.Since(m.Since) > cluster.StallTimeout
+	return !known || (!m.Status.Up() && time.Since(m.Since) > cluster.StallTimeout)
 }
 
 // candidateHosts returns the servers that can take workers of the app, plus unavailable servers whose workers cannot move yet.
@@ -190,11 +190,17 @@ func (p *placer) candidateHosts(app spec.App, load map[string]int, reports map[s
 	members := p.leader.cluster.Members()
 	for name, m := range members {
 		assigned, drained := app.Placed[name], p.store.State().IsDrained(name)
-		up := m.Status.Up() && p.store.IsServer(m.ID) && !reports[name].Member.NoWorkers && !drained && !m.IsTemporary()
+		up := m.Status.Up() &&
+			p.store.IsServer(m.ID) &&
+			!reports[name].Member.NoWorkers &&
+			!drained &&
+			!m.IsTemporary()
 		switch {
 		case !app.Placement.Allows(name, m.Zone, m.Tags):
 		// Omit a live server that is drained or temporary (short-lived), so that its workers move away.
-		case (drained || m.IsTemporary()) && !app.Placement.Pinned && m.Status.Up():
+		case (drained || m.IsTemporary()) &&
+			!app.Placement.Pinned &&
+			m.Status.Up():
 		case assigned == 0 && up, assigned > 0 && !p.canMoveFrom(app, name):
 			out = append(out, reconcile.Host{Name: name, OtherWorkers: load[name] - assigned, Unavailable: !up})
 		}

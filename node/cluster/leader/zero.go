@@ -63,11 +63,13 @@ func (t *zeroTable) grantClaims(request api.ZeroRequest, c *spec.Cluster, server
 	}
 	maps.DeleteFunc(t.holders, func(app string, holder zeroHolder) bool {
 		_, isWanted := request.Apps[app]
-		return holder.node == request.Node && !isWanted || now.Sub(holder.renewedAt) > zeroFailover
+		return (holder.node == request.Node && !isWanted) || now.Sub(holder.renewedAt) > zeroFailover
 	})
 	for app, hasZero := range request.Apps {
 		holder, isHeld := t.holders[app]
-		if holder.node == request.Node || !isHeld && (hasZero || knowsAllHolders || c.Apps.Get(app).Created > t.firstIndex) {
+		if holder.node == request.Node ||
+			(!isHeld &&
+				(hasZero || knowsAllHolders || c.Apps.Get(app).Created > t.firstIndex)) {
 			t.holders[app] = zeroHolder{request.Node, now}
 			granted = append(granted, app)
 		}

@@ -87,7 +87,12 @@ func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Ch
 	for _, name := range in.Apps {
 		app, known := state.Apps.Lookup(name)
 		// A service, such as a database with a primary and replicas, replicates its own data.
-		if !known || !app.Bundle.IsZero() || app.Stopped || d.opts.AssignedCount(app) == 0 || !app.Service.IsZero() || app.Dir == "/" {
+		if !known ||
+			!app.Bundle.IsZero() ||
+			app.Stopped ||
+			d.opts.AssignedCount(app) == 0 ||
+			!app.Service.IsZero() ||
+			app.Dir == "/" {
 			continue
 		}
 		servers := d.countServersRunning(app, in.NoWorkers)
@@ -140,7 +145,10 @@ func (d *Doctor) countServersRunning(app spec.App, noWorkers []string) (n int) {
 // probably belongs to that app. If not, the scans on the other servers still find their own copies.
 func (d *Doctor) hasSingleServerSibling(state *spec.Cluster, app spec.App, noWorkers []string) bool {
 	for _, other := range state.Apps.All() {
-		if other.Dir == app.Dir && !other.Stopped && !other.Placement.IsMovableSingle() && d.opts.AssignedCount(other) > 0 &&
+		if other.Dir == app.Dir &&
+			!other.Stopped &&
+			!other.Placement.IsMovableSingle() &&
+			d.opts.AssignedCount(other) > 0 &&
 			d.countServersRunning(other, noWorkers) == 1 {
 			return true
 		}

@@ -46,7 +46,10 @@ func TestLookFindsAMissingFolder(t *testing.T) {
 	in := api.LookRequest{App: spec.App{Dir: filepath.Join(dir, "missing"), Command: []string{"sh"}}}
 	for given = range 2 {
 		got, err := d.handlePreflight(t.Context(), api.Request{}, in)
-		if err != nil || len(got) != 1 || got[0].Node != "a" || (got[0].Error != "") != (given > 0) {
+		if err != nil ||
+			len(got) != 1 ||
+			got[0].Node != "a" ||
+			(got[0].Error != "") != (given > 0) {
 			t.Errorf("with %d workers: got %+v, %v", given, got, err)
 		}
 	}

@@ -63,7 +63,10 @@ func (p prober) explainNAT(checks []api.Check, peer string, local net.Addr, from
 		parsed, _ := netip.ParseAddrPort(addr)
 		return parsed.Addr().Unmap() == seen.Addr().Unmap()
 	}
-	if err != nil || hasSeenIP(local.String()) || hasSeenIP(p.addr) || !slices.ContainsFunc(checks, matchFinding("tcp", peer)) {
+	if err != nil ||
+		hasSeenIP(local.String()) ||
+		hasSeenIP(p.addr) ||
+		!slices.ContainsFunc(checks, matchFinding("tcp", peer)) {
 		return checks
 	}
 	checks = slices.DeleteFunc(checks, matchFinding("tcp", peer))

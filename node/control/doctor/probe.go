@@ -133,7 +133,9 @@ func explainDialError(from, to, addr string, err error) api.Check {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		reason, remedy = "connection refused",
 			fmt.Sprintf("start meshnode there; if it runs, its port is another one (-bind), or a firewall refuses port %s", port)
-	case errors.As(err, &netErr) && netErr.Timeout() && !(errors.As(err, &opErr) && opErr.Op == "dial"): // handshake timeout
+	case errors.As(err, &netErr) &&
+		netErr.Timeout() &&
+		!(errors.As(err, &opErr) && opErr.Op == "dial"): // handshake timeout
 		return failed("tcp", from, fmt.Sprintf("%s accepts a connection from %s but does not respond", to, from),
 			"meshnode is hung or overloaded there: check its log, and restart it")
 	case netErr != nil && netErr.Timeout():

@@ -84,7 +84,7 @@ func isKernelTooOld(release string) bool {
 	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
 		return false
 	}
-	return major < minKernelMajor || major == minKernelMajor && minor < minKernelMinor
+	return major < minKernelMajor || (major == minKernelMajor && minor < minKernelMinor)
 }
 
 func checkOpenFileLimit(node string) api.Check {

@@ -45,7 +45,10 @@ func TestRecoveryFollowsTheNewTimeline(t *testing.T) {
 		Base{Timeline: 1, Start: segment, End: segment + 800, Time: 35},
 		Piece{Timeline: 2, Start: fork, End: segment + 700, Until: 60})
 	plan, isFound := log.Plan(38)
-	if !isFound || plan.Base.Time != 10 || len(plan.Pieces) != 3 || plan.Pieces[2].Timeline != 2 {
+	if !isFound ||
+		plan.Base.Time != 10 ||
+		len(plan.Pieces) != 3 ||
+		plan.Pieces[2].Timeline != 2 {
 		t.Errorf("the plan is %+v", plan)
 	}
 	name := log.History.NameSegment(segment)

@@ -121,7 +121,10 @@ func TestTuning(t *testing.T) {
 		must(t, err)
 		defer conn.Close(t.Context())
 		usage, err := p.Inspect(t.Context())
-		if err != nil || usage.OwnConnections != 1 || usage.Connections < 2 || usage.MaxConnections < usage.Connections {
+		if err != nil ||
+			usage.OwnConnections != 1 ||
+			usage.Connections < 2 ||
+			usage.MaxConnections < usage.Connections {
 			t.Errorf("%+v, %v", usage, err)
 		}
 		_, err = p.runAsApp("select")

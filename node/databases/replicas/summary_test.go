@@ -51,7 +51,10 @@ func TestBlockedPathEndsThePromise(t *testing.T) {
 			reports[node] = api.LocalStatus{LocalInsights: api.LocalInsights{Replica: r}}
 		}
 		state := Summarize(set, "", reports)
-		if state.Survives || state.DescribeProblems("") != want || state.CheckSpare("c") != nil || state.CheckSpare("a") == nil {
+		if state.Survives ||
+			state.DescribeProblems("") != want ||
+			state.CheckSpare("c") != nil ||
+			state.CheckSpare("a") == nil {
 			t.Errorf("got %+v, want %q", state, want)
 		}
 	}

@@ -88,7 +88,7 @@ func FindPlainRecords(ctx context.Context, hosts []string, clusterName string) m
 	records := FindAll(ctx,
 		slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return clusterName != "" && IsBareDomain(host) }))
 	maps.DeleteFunc(records, func(host string, _ []netip.Addr) bool {
-		return clusterName != "" && IsAliasOf(ctx, host, clusterName) || ctx.Err() != nil
+		return (clusterName != "" && IsAliasOf(ctx, host, clusterName)) || ctx.Err() != nil
 	})
 	return records
 }

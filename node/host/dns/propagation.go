@@ -32,7 +32,10 @@ func isPropagated(ctx context.Context, name, value string, aliases int) bool {
 			continue // unreachable
 		}
 		target, err := lookupWithTimeout(ctx, resolver.LookupCNAME, name)
-		return err == nil && !strings.EqualFold(target, name) && aliases < maxAliases && isPropagated(ctx, target, value, aliases+1)
+		return err == nil &&
+			!strings.EqualFold(target, name) &&
+			aliases < maxAliases &&
+			isPropagated(ctx, target, value, aliases+1)
 	}
 	if confirmed {
 		return true

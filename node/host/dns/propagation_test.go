@@ -34,7 +34,7 @@ func answerQuery(conn net.Conn, records []dnsmessage.Resource) {
 	question := message.Questions[0]
 	for _, record := range records {
 		alias, isAlias := record.Body.(*dnsmessage.CNAMEResource)
-		if record.Header.Name != question.Name || !isAlias && record.Header.Type != question.Type {
+		if record.Header.Name != question.Name || (!isAlias && record.Header.Type != question.Type) {
 			continue
 		}
 		message.Answers = append(message.Answers, record)

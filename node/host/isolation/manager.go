@@ -74,7 +74,7 @@ func (m *Manager) IsOn() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.isOn || !m.isDecided && m.opts.IsWanted()
+	return m.isOn || (!m.isDecided && m.opts.IsWanted())
 }
 
 // Decide is like IsOn, but fixes the result until the service restarts. Use it before acting on the result.

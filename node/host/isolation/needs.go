@@ -145,7 +145,10 @@ func findExisting(path string) string {
 // isSystemFolder is true for paths that say nothing: in code, /media or /home/news is far more often a URL's path than a file's.
 func isSystemFolder(path string) bool {
 	folders := strings.Fields("/ /bin /boot /etc /home /lib /lib64 /media /mnt /opt /root /run /sbin /srv /usr /var /var/lib /var/run")
-	return slices.Contains(folders, path) || spec.Within(path, "/proc") || spec.Within(path, "/sys") || spec.Within(path, "/dev")
+	return slices.Contains(folders, path) ||
+		spec.Within(path, "/proc") ||
+		spec.Within(path, "/sys") ||
+		spec.Within(path, "/dev")
 }
 
 // mayUse expects a need to write, except for programs and in the read-only folders of a system.

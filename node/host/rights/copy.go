@@ -58,7 +58,7 @@ func (d *Folder) Copy(name string, dst *Folder, dstName string) error {
 	case unix.S_IFLNK:
 		return errors.Join(dst.RemoveAll(dstName), dst.makeOwnedSymlink(d.LinkTarget(name), dstName, owner, group))
 	case unix.S_IFREG:
-		if existing, err := dst.Stat(dstName); err == nil && (existing.Size == st.Size && existing.Mtim == st.Mtim ||
+		if existing, err := dst.Stat(dstName); err == nil && ((existing.Size == st.Size && existing.Mtim == st.Mtim) ||
 			existing.Mtim.Nano() > st.Mtim.Nano()) {
 			return nil
 		}

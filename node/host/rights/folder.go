@@ -110,7 +110,10 @@ func (d *Folder) checkOpened(fd, flags int, err error) (*unix.Stat_t, error) {
 		return nil, err
 	}
 	var s unix.Stat_t
-	if err = unix.Fstat(fd, &s); err == nil && d.user == nil && s.Mode&unix.S_IFMT == unix.S_IFREG && s.Nlink > 1 {
+	if err = unix.Fstat(fd, &s); err == nil &&
+		d.user == nil &&
+		s.Mode&unix.S_IFMT == unix.S_IFREG &&
+		s.Nlink > 1 {
 		err = d.checkHardLink(&s, flags)
 	}
 	if err != nil {

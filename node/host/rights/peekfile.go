@@ -67,5 +67,6 @@ func isOnLocalDisk(fd int) bool {
 	var s unix.Statfs_t
 	err := unix.Fstatfs(fd, &s)
 	kind := uint32(s.Type)
-	return err == nil && (kind == unix.EXT4_SUPER_MAGIC || kind == unix.XFS_SUPER_MAGIC || kind == unix.BTRFS_SUPER_MAGIC)
+	return err == nil &&
+		(kind == unix.EXT4_SUPER_MAGIC || kind == unix.XFS_SUPER_MAGIC || kind == unix.BTRFS_SUPER_MAGIC)
 }

@@ -82,7 +82,10 @@ func (t *Tree) Names(name string) ([]string, error) {
 func (t *Tree) openCached(dir, base string) (*File, error) {
 	e, isKnown := t.findDir(dir)
 	var st unix.Stat_t
-	if !isKnown || unix.Stat(dir, &st) != nil || st.Dev != e.dev || st.Ino != e.ino {
+	if !isKnown ||
+		unix.Stat(dir, &st) != nil ||
+		st.Dev != e.dev ||
+		st.Ino != e.ino {
 		return nil, nil //nolint:nilerr // openUncached reports the error
 	}
 	fd, err := unix.Openat2(unix.AT_FDCWD, filepath.Join(e.realPath, base),
@@ -110,7 +113,8 @@ func (t *Tree) findDir(dir string) (e cachedDir, isKnown bool) {
 
 // mayRead checks the user's access to a file that the node has opened. Hard links that are not world-readable need more than the mode.
 func (e cachedDir) mayRead(s *unix.Stat_t) bool {
-	return e.user.canAccess(permOtherRead, s) && (e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0)
+	return e.user.canAccess(permOtherRead, s) &&
+		(e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0)
 }
 
 func (t *Tree) openUncached(dir, base string) (*File, error) {

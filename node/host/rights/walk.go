@@ -72,7 +72,7 @@ func (w *pathWalker) walkComponent(name string) error {
 			next, err = w.openChild(name)
 		}
 	}
-	if !errors.Is(err, unix.ELOOP) && !errors.Is(err, unix.ENOTDIR) || w.user != nil {
+	if (!errors.Is(err, unix.ELOOP) && !errors.Is(err, unix.ENOTDIR)) || w.user != nil {
 		return w.moveTo(next, err)
 	}
 	l, err := readLink(w.fd, name)

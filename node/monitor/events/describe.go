@@ -90,7 +90,7 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 		if e.App = cmp.Or(e.App, item.App); item.Release != 0 {
 			releases = append(releases, fmt.Sprintf("%s runs release %d", item.App, item.Release))
 		}
-		if f := item.Failure; item.State == spec.Failed || reason == "" && f.Why != "" {
+		if f := item.Failure; item.State == spec.Failed || (reason == "" && f.Why != "") {
 			reason = ": " + item.App + strings.TrimSuffix(" on "+f.Node, " on ") + ": " + f.Why
 		}
 	}

@@ -74,7 +74,10 @@ func convertStored(e api.Event) api.Event {
 	if e.Code == "" && e.Kind == "worker" && strings.Contains(e.Text, " was replaced: ") {
 		e.Code = api.EventReplaced
 	}
-	if e.Code == "" && e.Kind == "deploy" && e.Severity == api.SeverityWarning && !strings.Contains(e.Text, api.CancelReason) {
+	if e.Code == "" &&
+		e.Kind == "deploy" &&
+		e.Severity == api.SeverityWarning &&
+		!strings.Contains(e.Text, api.CancelReason) {
 		e.Code = api.EventRefused
 	}
 	rest, isAboutApp := strings.CutPrefix(e.Text, e.App+" on ")
@@ -107,7 +110,10 @@ func (l *Log) Add(e api.Event) bool {
 	} else if len(l.ids) > api.MaxEvents { // evict from the largest app group; the few cluster-wide groups are spared
 		for other, entries := range l.groups {
 			n := len(l.groups[g])
-			if other.app != "" && (g.app == "" || len(entries) > n || len(entries) == n && entries[0].Time.Before(l.groups[g][0].Time)) {
+			if other.app != "" &&
+				(g.app == "" ||
+					len(entries) > n ||
+					(len(entries) == n && entries[0].Time.Before(l.groups[g][0].Time))) {
 				g = other
 			}
 		}
@@ -159,7 +165,10 @@ func (l *Log) listAfter(seq uint64) (events []api.Event, lastSeq uint64) {
 // List returns the events that match q.
 func (l *Log) List(q api.EventQuery) []api.Event {
 	all, _ := l.listAfter(0)
-	return applyLimit(q, slices.DeleteFunc(all, func(e api.Event) bool { return e.Time.Before(q.Since) || q.App != "" && e.App != q.App }))
+	return applyLimit(q, slices.DeleteFunc(all, func(e api.Event) bool {
+		return e.Time.Before(q.Since) ||
+			(q.App != "" && e.App != q.App)
+	}))
 }
 
 // applyLimit returns the newest q.Lines events. An overview adds up to as many older ones, skipping repetitive events such as crashes.
@@ -175,7 +184,7 @@ func applyLimit(q api.EventQuery, all []api.Event) []api.Event {
 	all = keepNewest(all, len(all))
 	for _, e := range slices.Backward(all) {
 		k := key{groupOf(e), e.Severity}
-		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[k] {
+		if len(out) < q.Lines || (len(out) < 2*q.Lines && !seen[k]) {
 			out, seen[k] = append(out, e), e.IsRecurring()
 		}
 	}

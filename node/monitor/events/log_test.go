@@ -39,7 +39,11 @@ func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {
 		t.Fatal("not saved")
 	}
 	all := OpenLog(path).List(api.EventQuery{Lines: 2 * api.MaxEvents})
-	if len(all) != api.MaxEvents || all[0].ID != "1" || all[1].ID != "2" || all[2].ID != "3" || all[len(all)-1].Kind != "job" {
+	if len(all) != api.MaxEvents ||
+		all[0].ID != "1" ||
+		all[1].ID != "2" ||
+		all[2].ID != "3" ||
+		all[len(all)-1].Kind != "job" {
 		t.Errorf("%d events, from %+v to %+v", len(all), all[:3], all[len(all)-1])
 	}
 	if shown := l.List(api.EventQuery{Lines: 200, Overview: true}); len(shown) != 203 || shown[1].Kind != "deploy" {

@@ -78,7 +78,10 @@ func TestRecordedEventsAreStampedAndSaved(t *testing.T) {
 	r.Record(api.Event{App: "web", Text: "wanted", Time: at})
 	r.Record(api.Event{App: "db", Text: "other", Time: at})
 	got, err := r.Gather(t.Context(), api.Request{}, api.EventQuery{App: "web", Since: at, Lines: 9})
-	if err != nil || len(got) != 1 || got[0].Text != "wanted" || got[0].Node != "a" {
+	if err != nil ||
+		len(got) != 1 ||
+		got[0].Text != "wanted" ||
+		got[0].Node != "a" {
 		t.Errorf("got %+v, %v; want the one event of a", got, err)
 	}
 	if err := r.Close(); err != nil {

@@ -55,7 +55,9 @@ func (l *Log) ListRuns(app spec.App, count int) (runs []api.JobRun) {
 	for _, outcome := range []string{api.RunSucceeded, api.RunFailed, api.RunSkipped, api.RunStopped} {
 		entries, seen := l.groups[group{app.Name, outcome}], make(map[[2]string]bool)
 		for i, e := range slices.Backward(entries) {
-			if r := e.Run; r != nil && r.AppID == app.Created && (len(entries)-i <= count || !seen[[2]string{r.Node, r.Worker}]) {
+			if r := e.Run; r != nil &&
+				r.AppID == app.Created &&
+				(len(entries)-i <= count || !seen[[2]string{r.Node, r.Worker}]) {
 				runs, seen[[2]string{r.Node, r.Worker}] = append(runs, *r), true
 			}
 		}

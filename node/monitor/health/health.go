@@ -32,7 +32,7 @@ func Assess(c Cluster, app spec.App, workers []api.WorkerStatus) (r Result) {
 	isServed := false
 	for _, w := range workers {
 		isServed = isServed || w.Status == api.WorkerReady
-		if w.Status == api.WorkerReady || w.Status == api.WorkerStandby && w.Problem == "" {
+		if w.Status == api.WorkerReady || (w.Status == api.WorkerStandby && w.Problem == "") {
 			r.Ready++
 		}
 	}
@@ -87,7 +87,10 @@ func (r *Result) addPlaced(c Cluster, app spec.App) {
 		}
 	}
 	isMember := func(node string) bool { return slices.Contains(c.Members, node) }
-	cannotMove := !rule.Pinned && !app.Restart.Off && slices.ContainsFunc(rule.Nodes, isMember) && !slices.ContainsFunc(rule.Nodes, c.isUp)
+	cannotMove := !rule.Pinned &&
+		!app.Restart.Off &&
+		slices.ContainsFunc(rule.Nodes, isMember) &&
+		!slices.ContainsFunc(rule.Nodes, c.isUp)
 	if placed < rule.Total && !cannotMove {
 		r.Findings = append(r.Findings, findings.PartlyPlaced.New(findings.App(app.Name), placed, rule.Total, FormatRule(rule)))
 	}
@@ -124,7 +127,8 @@ func (r *Result) addSpread(c Cluster, app spec.App, isServed bool) {
 	hasServer := false
 	for node, server := range c.Up {
 		member := c.Reports[node].Member
-		hasServer = hasServer || server.MayRun(app) && (!member.NoWorkers || member.Drained) // a drain has its own finding
+		hasServer = hasServer ||
+			(server.MayRun(app) && (!member.NoWorkers || member.Drained)) // a drain has its own finding
 	}
 	if !hasServer || !app.Service.IsZero() {
 		r.Absent = slices.DeleteFunc(slices.Clone(app.Placement.Nodes), c.isUp)

@@ -109,10 +109,14 @@ func dependsOn(c Cluster, d Dependencies, app spec.App, node string) bool {
 	hasOther := false
 	for name, server := range c.Up {
 		member := c.Reports[name].Member
-		hasOther = hasOther || name != node && server.MayRun(app) && (!member.NoWorkers || !app.Service.IsZero())
+		hasOther = hasOther ||
+			(name != node &&
+				server.MayRun(app) &&
+				(!member.NoWorkers || !app.Service.IsZero()))
 	}
 	if app.Placement.Total == 0 {
-		return !hasOther && (c.Up[node].Name != "" && c.Up[node].MayRun(app) || slices.Contains(app.Placement.Nodes, node))
+		return !hasOther &&
+			((c.Up[node].Name != "" && c.Up[node].MayRun(app)) || slices.Contains(app.Placement.Nodes, node))
 	}
 	for name, count := range app.Placed {
 		if name != node && count > 0 && c.isUp(name) {
@@ -121,7 +125,8 @@ func dependsOn(c Cluster, d Dependencies, app spec.App, node string) bool {
 	}
 	down := len(slices.DeleteFunc(slices.Clone(c.Members), func(name string) bool { return name != node && c.isUp(name) }))
 	keepsMajority := 2*down < d.Voters // only a leader moves workers
-	return app.Placed[node] > 0 && (app.Placement.Pinned || !hasOther || !keepsMajority)
+	return app.Placed[node] > 0 &&
+		(app.Placement.Pinned || !hasOther || !keepsMajority)
 }
 
 func listServing(c Cluster, app spec.App) (nodes []string) {

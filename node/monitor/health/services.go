@@ -133,7 +133,10 @@ func (r *Result) addRunningDatabase(c Cluster, app spec.App, isServed bool) {
 	isExplained := slices.ContainsFunc(c.Reports[node].Warnings, func(w api.Warning) bool {
 		return w.App == app.Name && w.Code == findings.DatabaseFolder.Code
 	})
-	if !isServed && !isExplained && reason != "" && slices.Contains(c.Members, node) {
+	if !isServed &&
+		!isExplained &&
+		reason != "" &&
+		slices.Contains(c.Members, node) {
 		r.Findings = []api.Warning{findings.DatabaseDown.New(findings.App(app.Name, node), reason, app.Env[spec.DatabaseUnit],
 			api.FormatDatabaseCommand("restore", app.FindDatabase()))}
 	}

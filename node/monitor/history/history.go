@@ -106,7 +106,9 @@ func (h *History) AddRequests(name string, requests *stats.Requests, slow uint64
 func (h *History) evictIdleApp() bool {
 	var oldest *appHistory
 	for _, a := range h.apps {
-		if a.requests != nil && h.now-a.lastUsed >= evictAfterIdleSteps && (oldest == nil || a.lastUsed < oldest.lastUsed) {
+		if a.requests != nil &&
+			h.now-a.lastUsed >= evictAfterIdleSteps &&
+			(oldest == nil || a.lastUsed < oldest.lastUsed) {
 			oldest = a
 		}
 	}

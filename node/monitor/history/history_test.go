@@ -30,7 +30,11 @@ func TestEachResolutionHasTheSameRate(t *testing.T) {
 			t.Fatalf("%s: %d points, the newest %+v", size, len(points), newest)
 		}
 		for _, p := range points[:want-1] {
-			if p.Requests != 10 || p.Failed != 1 || p.Slow != 2 || p.P50 < 0.008 || p.P50 > 0.012 {
+			if p.Requests != 10 ||
+				p.Failed != 1 ||
+				p.Slow != 2 ||
+				p.P50 < 0.008 ||
+				p.P50 > 0.012 {
 				t.Fatalf("%s: %+v", size, p)
 			}
 		}

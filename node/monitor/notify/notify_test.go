@@ -183,7 +183,9 @@ func TestTextOfAppsStaysText(t *testing.T) {
 		to, _ := url.Parse(address)
 		body, err := encodeMessage(detectFormat(to), c, http.Header{})
 		text := strings.NewReplacer(`\u003c`, "<", `\u003e`, ">", `\u0026`, "&").Replace(string(body))
-		if err != nil || !strings.Contains(text, want) || to.Host == "ntfy.sh" && len(body) > 4096 {
+		if err != nil ||
+			!strings.Contains(text, want) ||
+			(to.Host == "ntfy.sh" && len(body) > 4096) {
 			t.Errorf("%s: %.200s, %v", address, text, err)
 		}
 		if strings.Contains(address, "discord") && strings.Count(text, "ü") > maxDiscordChars {
@@ -216,8 +218,11 @@ func TestRetriesHaveABound(t *testing.T) {
 			})
 			w.sendWithRetries(context.Background(), Change{})
 			failure := w.lastError.Load()
-			if attempts != c.attempts || time.Since(begun) != c.took || w.lost.Load() != c.lost || failure != nil != (c.lost > 0) ||
-				failure != nil && strings.Contains(*failure, "secret") {
+			if attempts != c.attempts ||
+				time.Since(begun) != c.took ||
+				w.lost.Load() != c.lost ||
+				failure != nil != (c.lost > 0) ||
+				(failure != nil && strings.Contains(*failure, "secret")) {
 				t.Errorf("%v: %d attempts in %s, %d lost, %v", c.statuses, attempts, time.Since(begun), w.lost.Load(), failure)
 			}
 		})

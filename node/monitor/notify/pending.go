@@ -63,7 +63,7 @@ func (w *Watcher) listAbandoned(recorded []api.Event, isFirst bool) (abandoned [
 		}
 		sender, isMember := members[e.Node]
 		isDown := !isMember || !sender.Status.Up()
-		if e.Node == view.Node || isFirst && isDown {
+		if e.Node == view.Node || (isFirst && isDown) {
 			abandoned = append(abandoned, e)
 		}
 	}

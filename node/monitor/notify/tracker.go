@@ -60,7 +60,9 @@ func (t tracker) applyStatus(status api.Status, isVoter func(node string) bool, 
 			f.lastSeenCutOff = now
 		}
 		escalated := w.Severity == api.SeverityCritical && f.asReported.Severity != w.Severity
-		if (!f.reported || escalated) && isReportable(w) && min(now.Sub(w.Since), now.Sub(f.lastSeenCutOff)) >= settleTime {
+		if (!f.reported || escalated) &&
+			isReportable(w) &&
+			min(now.Sub(w.Since), now.Sub(f.lastSeenCutOff)) >= settleTime {
 			c := f.describeStart(status.Cluster)
 			c.isEscalation, f.reported, f.asReported = f.reported, true, w
 			changes = append(changes, c)
@@ -68,7 +70,8 @@ func (t tracker) applyStatus(status api.Status, isVoter func(node string) bool, 
 	}
 	for key, f := range t {
 		switch {
-		case present[key] || f.reported && (cutOff || isSourceSilent(f.Warning, status, isVoter)):
+		case present[key] ||
+			(f.reported && (cutOff || isSourceSilent(f.Warning, status, isVoter))):
 		case f.reported && isSuperseded(f.Warning, status):
 			f.goneSince = time.Time{}
 		case f.reported && f.goneSince.IsZero():
@@ -117,8 +120,10 @@ func isSourceSilent(w api.Warning, status api.Status, isVoter func(node string) 
 	isAboutFailures := w.Code == findings.AppFailed.Code || w.Code == findings.CrashLoop.Code
 	for _, m := range status.Members {
 		listed = listed || m.Node == w.Subject
-		if silent := m.Uptime == 0 && m.Status != "left"; silent && (m.Node == w.Subject || w.App != "" && (m.Status != "failed" ||
-			isAboutFailures && slices.Equal(w.Nodes, []string{m.Node}))) {
+		if silent := m.Uptime == 0 &&
+			m.Status != "left"; silent &&
+			(m.Node == w.Subject || (w.App != "" && (m.Status != "failed" ||
+				(isAboutFailures && slices.Equal(w.Nodes, []string{m.Node}))))) {
 			return true
 		}
 	}
@@ -128,13 +133,15 @@ func isSourceSilent(w api.Warning, status api.Status, isVoter func(node string) 
 // isSuperseded reports whether a warning may have been replaced by a critical finding about the same app or server.
 func isSuperseded(w api.Warning, status api.Status) bool {
 	return w.Severity != api.SeverityCritical && slices.ContainsFunc(status.Warnings, func(other api.Warning) bool {
-		return other.Severity == api.SeverityCritical && other.App == w.App && (w.App != "" || other.Subject == w.Subject)
+		return other.Severity == api.SeverityCritical &&
+			other.App == w.App &&
+			(w.App != "" || other.Subject == w.Subject)
 	})
 }
 
 func (t tracker) hasPendingChange() bool {
 	for _, f := range t {
-		if !f.reported && isReportable(f.Warning) || !f.goneSince.IsZero() {
+		if (!f.reported && isReportable(f.Warning)) || !f.goneSince.IsZero() {
 			return true
 		}
 	}

@@ -115,7 +115,8 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	}
 	w.sendOneOffs(status.Cluster)
 	w.mu.Lock()
-	needsSync := first && (!w.wasFirst || w.findings.hasPendingChange() || w.findings.hasUnreported(status))
+	needsSync := first &&
+		(!w.wasFirst || w.findings.hasPendingChange() || w.findings.hasUnreported(status))
 	needsSync = needsSync || len(w.listAbandoned(w.opts.Events.List(all), first)) > 0
 	w.wasFirst = first
 	w.mu.Unlock()
@@ -136,7 +137,10 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	last := w.findings.restoreFromEvents(recorded)
 	clampStartTimes(status.Warnings, last, time.Now())
 	for _, f := range w.findings {
-		if newTarget && f.reported && f.goneSince.IsZero() && f.Code != findings.NotifyFailing.Code { // resend open ones to a new URL
+		if newTarget &&
+			f.reported &&
+			f.goneSince.IsZero() &&
+			f.Code != findings.NotifyFailing.Code { // resend open ones to a new URL
 			w.webhook.enqueue(f.describeStart(status.Cluster))
 		}
 	}

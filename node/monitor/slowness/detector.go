@@ -89,7 +89,9 @@ func (d *Detector) Evaluate(steps []stats.Requests, hasCause bool) Verdict {
 	case d.suspicious >= 2 && hasCause, d.suspicious >= 3 && !v.NeedsCause:
 		d.slowSteps = d.suspicious
 	}
-	if d.unlearned = min(d.unlearned+1, len(steps)); !d.hasResponded || d.slowSteps > 0 || v.Share > 0 && d.suspicious <= MaxSteps {
+	if d.unlearned = min(d.unlearned+1, len(steps)); !d.hasResponded ||
+		d.slowSteps > 0 ||
+		(v.Share > 0 && d.suspicious <= MaxSteps) {
 		d.unlearned = 0
 	}
 	// Learn a step only once it has left the window. Otherwise the start of a slowdown would enter the baseline and mask the rest.
@@ -152,7 +154,11 @@ func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 	d.hanging += newest.Overdue
 	d.hanging -= min(d.hanging, countEndedHangs(newest))
 	onlyProbes := newest.Total() <= maxProbes && d.hanging >= minSlowRequests && countEndedHangs(newest) == 0
-	if v.Share == 0 && d.slowSteps > 0 && d.last.SlowP50 > stats.OverdueTime && d.hanging > 0 && (newest.Total() == 0 || onlyProbes) {
+	if v.Share == 0 &&
+		d.slowSteps > 0 &&
+		d.last.SlowP50 > stats.OverdueTime &&
+		d.hanging > 0 &&
+		(newest.Total() == 0 || onlyProbes) {
 		v = d.last
 		v.Longest, v.Ongoing = v.Longest+stepDuration, true
 	}
@@ -190,7 +196,9 @@ func (d *Detector) compareToBaseline(steps []stats.Requests) Verdict {
 	if v.SlowP50 > stats.OverdueTime { // requests may have hung since the slowdown began
 		v.Longest = time.Duration(max(d.suspicious, d.slowSteps)+length+2) * stepDuration
 	}
-	if v.Share < stayShare || v.SlowP50 < minSlowP50 || length > 2 && !stillHangs && hasRecovered(steps[:length], v.SlowP50, slow, count) {
+	if v.Share < stayShare ||
+		v.SlowP50 < minSlowP50 ||
+		(length > 2 && !stillHangs && hasRecovered(steps[:length], v.SlowP50, slow, count)) {
 		return Verdict{}
 	} else if d.slowSteps > 0 {
 		return v
@@ -200,11 +208,16 @@ func (d *Detector) compareToBaseline(steps []stats.Requests) Verdict {
 	slowBucket := stats.BucketOf(v.SlowP50 * 2 / 5)
 	usualFast := d.recent.countRange(0, slowBucket) / d.recent.steps * float64(length)
 	missing := usualFast - (count - float64(durations.CountFrom(slowBucket)))
-	if v.Share < beginShare || slow < minSlowRequests || missing <= usualFast/2 && (missing < slow/2 || missing < 3*math.Sqrt(usualFast)) {
+	if v.Share < beginShare ||
+		slow < minSlowRequests ||
+		(missing <= usualFast/2 && (missing < slow/2 || missing < 3*math.Sqrt(usualFast))) {
 		return Verdict{}
 	}
 	medianBucket := stats.BucketOf(v.SlowP50)
-	allTurnedSlow := missing >= 0.9*usualFast && usualFast >= minSlowRequests && v.Share >= 0.75 && slow <= 2*missing
+	allTurnedSlow := missing >= 0.9*usualFast &&
+		usualFast >= minSlowRequests &&
+		v.Share >= 0.75 &&
+		slow <= 2*missing
 	// A latency that at least 2% of the requests usually have may be normal for this app.
 	v.NeedsCause = d.usual.countRange(medianBucket-2, medianBucket+3) >= d.usual.countAll()/50
 	if v.SlowP50 > stats.OverdueTime {

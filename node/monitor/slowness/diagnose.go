@@ -74,11 +74,12 @@ func diagnoseWorkers(v Verdict, servers []api.Evidence) api.SlowCause {
 	cpuDemand, wait := all.CPU+all.CPUWait, findDependency(servers)
 	waiting := wait.Now - wait.Before
 	cpuBound := cpuDemand >= minCauseShare*active && all.CPU > 0
-	ioBound := waiting >= minCauseShare*pending || waiting >= minCauseShare*active && wait.Delay >= 2*v.Usual
+	ioBound := waiting >= minCauseShare*pending || (waiting >= minCauseShare*active && wait.Delay >= 2*v.Usual)
 	cpuGrew := all.CPU >= 2*v.Usual.Seconds()*all.Served // CPU time per request is at least twice the usual latency
 	switch {
 	case all.Workers == 0:
-	case ioBound && (!cpuBound || waiting >= 2*cpuDemand || wait.Delay.Seconds() >= dominantShare*(v.SlowP50-v.Usual).Seconds()):
+	case ioBound &&
+		(!cpuBound || waiting >= 2*cpuDemand || wait.Delay.Seconds() >= dominantShare*(v.SlowP50-v.Usual).Seconds()):
 		return api.SlowCause{Kind: api.CauseDependency, Address: wait.Address, Service: wait.Service, Delay: wait.Delay}
 	case !cpuBound || cpuDemand < 2*waiting:
 	case !cpuGrew && starved.Node != "" && all.CPUWait >= all.CPU:
@@ -103,7 +104,7 @@ func findDependency(servers []api.Evidence) api.Wait {
 	waits := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)),
 		func(w api.Wait) bool { return w.Seen < minWaitSamples || w.Now < 2*w.Before })
 	slices.SortFunc(waits, func(a, b api.Wait) int { return cmp.Compare(b.Now-b.Before, a.Now-a.Before) })
-	if len(waits) == 0 || len(waits) > 1 && waits[0].Now-waits[0].Before < 2*(waits[1].Now-waits[1].Before) {
+	if len(waits) == 0 || (len(waits) > 1 && waits[0].Now-waits[0].Before < 2*(waits[1].Now-waits[1].Before)) {
 		return api.Wait{}
 	}
 	return waits[0]

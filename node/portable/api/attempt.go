@@ -98,7 +98,9 @@ func (a *Attempt) recordResponse(c *Client, action string, err error) {
 	if a.client = c; err != nil && !refused {
 		a.client = nil
 	}
-	a.audited = a.audited || isChange(action) || action != "" && refused
+	a.audited = a.audited ||
+		isChange(action) ||
+		(action != "" && refused)
 }
 
 // ReportFailure writes err to the node's audit log, unless the node already has an entry or was unreachable. Only the text of an *Error is

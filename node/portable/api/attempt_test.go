@@ -33,7 +33,10 @@ func TestEveryRefusedOperationIsRecorded(t *testing.T) {
 				method, path := expandPattern(route.pattern, slices.Repeat([]string{OrderFlush}, strings.Count(route.pattern, "{")))
 				status, _ := raw(t, socket, method, path, "{}")
 				all := auditLog.all()
-				if status < 400 || len(all) != 1 || all[0].Route != route.pattern || httpStatus(all[0].Outcome) != status {
+				if status < 400 ||
+					len(all) != 1 ||
+					all[0].Route != route.pattern ||
+					httpStatus(all[0].Outcome) != status {
 					t.Errorf("%s: status %d, entries %+v", route.pattern, status, all)
 				}
 			})
@@ -66,7 +69,11 @@ func TestReportedRefusal(t *testing.T) {
 	}
 	attempt.ReportFailure(ctx, errors.New("line 3: s3cret is no number"))
 	e := auditLog.newest(t)
-	if e.What != "apply" || e.App != "api,mailer" || e.Outcome != CodeInvalid || !e.IsRefusal() || strings.Contains(e.Message, "s3cret") {
+	if e.What != "apply" ||
+		e.App != "api,mailer" ||
+		e.Outcome != CodeInvalid ||
+		!e.IsRefusal() ||
+		strings.Contains(e.Message, "s3cret") {
 		t.Errorf("%+v", e)
 	}
 	raw(t, socket, "POST", "/v1/refusals", `{"verb":"delete","code":"ok"}`)

@@ -48,7 +48,9 @@ func DescribeCut(count int) string {
 
 // IsRecurring reports whether events of this kind can be so frequent that an overview shows only each app's latest.
 func (e Event) IsRecurring() bool {
-	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" && e.Code != EventFailover && e.Code != EventUpdated
+	return e.Kind == "worker" ||
+		e.Kind == "job" ||
+		(e.Kind == "service" && e.Code != EventFailover && e.Code != EventUpdated)
 }
 
 // Values of Event.Kind for the start and the end of a finding, a problem that the operator should act on.

@@ -8,7 +8,7 @@ import (
 // ListUnheard returns the servers that belong to the cluster and have not answered, so that their workers and figures are missing.
 func (s Status) ListUnheard() (nodes []string) {
 	for _, m := range s.Members {
-		isGone := m.Status == "left" || m.Status == "failed" && m.Temporary
+		isGone := m.Status == "left" || (m.Status == "failed" && m.Temporary)
 		if !isGone && m.Uptime == 0 {
 			nodes = append(nodes, m.Node)
 		}

@@ -19,7 +19,7 @@ func TestClusterIsTooOldOnlyIfAllServersAreUp(t *testing.T) {
 		f.status.Members, f.identity.Servers = c.members, c.servers
 		_, client, _ := serve(t, f, true)
 		err := client.CheckClusterVersion(t.Context())
-		if (err != nil) != c.isRefused || c.isRefused && CodeOf(err) != CodeOutdated {
+		if (err != nil) != c.isRefused || (c.isRefused && CodeOf(err) != CodeOutdated) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

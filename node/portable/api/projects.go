@@ -80,7 +80,10 @@ func OutlineOf(app spec.App) Outline {
 	for _, host := range app.Web.Hosts {
 		o.Sites = append(o.Sites, strings.ToLower(host)+strings.Join(app.Web.Paths, ","))
 	}
-	if port := app.Env["PORT"]; len(o.Sites) == 0 && len(app.Listen) == 0 && port != "" && strings.Trim(port, "0123456789") == "" {
+	if port := app.Env["PORT"]; len(o.Sites) == 0 &&
+		len(app.Listen) == 0 &&
+		port != "" &&
+		strings.Trim(port, "0123456789") == "" {
 		o.Ports = []string{":" + port}
 	} else if len(o.Sites) == 0 {
 		o.Ports = app.Listen

@@ -132,7 +132,10 @@ func (r *Replication) Has(node string) bool {
 // HasProblem reports whether a node is a member that could not help in a failover. r may be nil.
 func (r *Replication) HasProblem(node string) bool {
 	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool {
-		return m.Node == node && m.Problem != "" && (m.Misses == "" || m.Role == ReplicaWaiting) || m.Misses == node
+		return (m.Node == node &&
+			m.Problem != "" &&
+			(m.Misses == "" || m.Role == ReplicaWaiting)) ||
+			m.Misses == node
 	})
 }
 
@@ -155,7 +158,10 @@ func (r *Replication) CheckSpare(node string) error {
 	// Disks of one size fill together, and the way out is to replace them one by one.
 	isFull := slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node && m.IsFull })
 	isNeeded := slices.ContainsFunc(r.Members, func(m Replica) bool {
-		return m.Node != node && m.Problem != "" && m.Misses != node && (!isFull || !m.IsFull)
+		return m.Node != node &&
+			m.Problem != "" &&
+			m.Misses != node &&
+			(!isFull || !m.IsFull)
 	})
 	if len(r.Members) > 1 && !isNeeded {
 		return nil

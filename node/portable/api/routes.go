@@ -53,7 +53,8 @@ func (c *Client) ReadFailureLogs(ctx context.Context, app string, f stats.Failur
 	err = c.ReadLines(ctx, OpLogs, q, func(l LogLine) error {
 		if l.Kind == KindUnreachable {
 			return fmt.Errorf("%s cannot be reached: %s", l.Node, l.Text)
-		} else if l.Kind == "" && (l.Worker == f.Worker || l.Worker == "" || f.Worker == "") {
+		} else if l.Kind == "" &&
+			(l.Worker == f.Worker || l.Worker == "" || f.Worker == "") {
 			lines = append(lines, l)
 		}
 		return nil

@@ -19,7 +19,10 @@ func TestScopeSurvivesTheAddress(t *testing.T) {
 		{Brief(strings.Repeat("x", maxScopeQueryBytes)), true, true},
 	} {
 		got, err := Scope{}.from(Request{http: httptest.NewRequestWithContext(t.Context(), "GET", "/?"+c.scope.values().Encode(), nil)})
-		if err != nil || got.Has("my shop&") != c.shop || got.Has("other") != c.other || got.Brief != c.scope.Brief {
+		if err != nil ||
+			got.Has("my shop&") != c.shop ||
+			got.Has("other") != c.other ||
+			got.Brief != c.scope.Brief {
 			t.Errorf("%+v arrives as %+v: %v", c.scope, got, err)
 		}
 	}

@@ -131,7 +131,10 @@ func (q HistoryQuery) values() url.Values {
 func (HistoryQuery) from(r Request) (HistoryQuery, error) {
 	v := r.http.URL.Query()
 	seconds, _ := strconv.Atoi(v.Get("step"))
-	if seconds != 5 && seconds != 60 && seconds != 900 && seconds != 3600 {
+	if seconds != 5 &&
+		seconds != 60 &&
+		seconds != 900 &&
+		seconds != 3600 {
 		return HistoryQuery{}, Errorf(CodeInvalid, "", "the step must be 5, 60, 900 or 3600 seconds")
 	}
 	return HistoryQuery{App: v.Get("app"), Step: time.Duration(seconds) * time.Second}, nil

@@ -38,7 +38,8 @@ func TestTransfer(t *testing.T) {
 		var got bytes.Buffer
 		err := client.Transfer(t.Context(), OpRestoreShared, Transfer{Params: []string{"b"}, Query: query, Send: strings.NewReader(large),
 			Read: func(resp io.Reader) error { _, err := got.ReadFrom(resp); return err }})
-		if want == "" && (err != nil || got.String() != large) || want != "" && (err == nil || err.Error() != want) {
+		if (want == "" && (err != nil || got.String() != large)) ||
+			(want != "" && (err == nil || err.Error() != want)) {
 			t.Errorf("?%s: %d bytes, %v", query, got.Len(), err)
 		}
 	}

@@ -57,7 +57,7 @@ func TestUrgentFindingsComeFirst(t *testing.T) {
 func TestEventAndHistoryQueries(t *testing.T) {
 	request := func(v url.Values) Request { return Request{http: &http.Request{URL: &url.URL{RawQuery: v.Encode()}}} }
 	for _, q := range []EventQuery{{App: "a", Since: time.Unix(5, 7).UTC(), Lines: 3, Overview: true}, {}, {Lines: -1}} {
-		if got, err := q.from(request(q.values())); (err != nil) != (q.Lines < 0) || err == nil && got != q {
+		if got, err := q.from(request(q.values())); (err != nil) != (q.Lines < 0) || (err == nil && got != q) {
 			t.Errorf("got %+v, %v, want %+v", got, err, q)
 		}
 	}
@@ -66,7 +66,7 @@ func TestEventAndHistoryQueries(t *testing.T) {
 	}
 	for seconds, ok := range map[int]bool{5: true, 60: true, 900: true, 0: false, 30: false} {
 		q := HistoryQuery{App: "a", Step: time.Duration(seconds) * time.Second}
-		if got, err := q.from(request(q.values())); (err == nil) != ok || ok && got != q {
+		if got, err := q.from(request(q.values())); (err == nil) != ok || (ok && got != q) {
 			t.Errorf("%+v: got %+v, %v", q, got, err)
 		}
 	}
@@ -100,7 +100,7 @@ func TestLogAndExplainQueriesAtTheirLimits(t *testing.T) {
 		{App: "a", Node: "n", Client: "::1", Count: 64}: true, {}: true, {Count: 65}: false, {Count: -1}: false, {Client: "x"}: false,
 	} {
 		got, err := q.from(Request{App: q.App, http: &http.Request{URL: &url.URL{RawQuery: q.values().Encode()}}})
-		if (err == nil) != ok || ok && got != q {
+		if (err == nil) != ok || (ok && got != q) {
 			t.Errorf("%+v: got %+v, %v", q, got, err)
 		}
 	}

@@ -65,7 +65,7 @@ func Watch[In, Out any](ctx context.Context, c *Client, op Operation[In, Out], i
 			reqCtx, cancel := context.WithTimeout(ctx, 2*longPollTimeout)
 			response, next, err := askAfter(reqCtx, c, op, in, target{parts: params, after: etag})
 			cancel()
-			if err != nil && ctx.Err() != nil || !yield(response, err) {
+			if (err != nil && ctx.Err() != nil) || !yield(response, err) {
 				return
 			}
 			if err != nil && CodeOf(err) == "" {

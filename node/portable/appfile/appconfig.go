@@ -124,7 +124,10 @@ func (c *appConfig) resolveForkMode() {
 	}
 	if a.Mode == "" || a.Mode == spec.ModeAuto {
 		requested := c.execute || c.execMode == "fork"
-		a.Process.Fork = a.Process.Fork || requested || c.execMode == "" && (c.instances == "" && c.pm2 || exitsWhenIdle(*a))
+		a.Process.Fork = a.Process.Fork ||
+			requested ||
+			(c.execMode == "" &&
+				((c.instances == "" && c.pm2) || exitsWhenIdle(*a)))
 	}
 	if a.Order == "" && a.Process.Fork && a.Workers == 1 {
 		a.Order = spec.OrderStopFirst
@@ -133,7 +136,7 @@ func (c *appConfig) resolveForkMode() {
 
 // exitsWhenIdle reports whether a Node.js app should exit when it runs out of work. A cluster worker's IPC channel would prevent that.
 func exitsWhenIdle(a spec.App) bool {
-	return a.Placement.Total == 1 || a.Restart.Cron != "" && a.Restart.Off
+	return a.Placement.Total == 1 || (a.Restart.Cron != "" && a.Restart.Off)
 }
 
 func (c *appConfig) applyPM2Defaults() {
@@ -187,9 +190,10 @@ var logNumberSuffix = regexp.MustCompile(`-[0-9]+\.log$`)
 // numberLogs decides whether each worker gets a numbered log file, as PM2 does for .log files in cluster mode or with numeric instances.
 func (c *appConfig) numberLogs() {
 	l := &c.app.Logs
-	multiWorker := c.execMode == "cluster" || c.instances != "" && c.app.Workers != 0
+	multiWorker := c.execMode == "cluster" || (c.instances != "" && c.app.Workers != 0)
 	for _, p := range []string{l.Out, l.Err, l.Both} {
-		if !c.hasMergeLogs && !multiWorker || p != "" && p != devNull && !strings.HasSuffix(p, ".log") {
+		if (!c.hasMergeLogs && !multiWorker) ||
+			(p != "" && p != devNull && !strings.HasSuffix(p, ".log")) {
 			l.Exact = true
 			return
 		}

@@ -27,7 +27,7 @@ func readKeepTime(v value) (float64, error) {
 		return -1, nil
 	}
 	seconds, err := orNever(v) // a duration, with 0 mapped to -1
-	if _, numErr := strconv.ParseFloat(v.word, 64); err != nil || numErr == nil && seconds > 0 {
+	if _, numErr := strconv.ParseFloat(v.word, 64); err != nil || (numErr == nil && seconds > 0) {
 		return 0, fmt.Errorf("%s is not a time with a unit, like 12h or 7d; 0 turns it off", v.shown())
 	}
 	return seconds, nil

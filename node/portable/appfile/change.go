@@ -109,7 +109,11 @@ func flagAliases(flag string) []string {
 func (f *Flags) relocateApp(c *appConfig, dir string) {
 	path, oldDir := c.absPath(dir, c.run.script), f.record.oldApp.Dir
 	info, err := os.Stat(path)
-	if c.run.script == "" || err != nil || !info.Mode().IsRegular() || IsWithin(oldDir, path) || IsWithin(dir, oldDir) {
+	if c.run.script == "" ||
+		err != nil ||
+		!info.Mode().IsRegular() ||
+		IsWithin(oldDir, path) ||
+		IsWithin(dir, oldDir) {
 		return
 	}
 	moved := f.record.oldApp.MovePaths(oldDir, dir)
@@ -128,7 +132,9 @@ func withoutDerived(a spec.App) spec.App {
 	a = a.Clone()
 	a.Stopped, a.Standing = false, spec.Standing{} // Standing: state that the cluster maintains
 	singleFork := a.Process.Fork && a.Order == spec.OrderStopFirst
-	if a.Placement.Total == 1 || a.Process.Fork && a.Workers == 1 || a.Order == spec.OrderRestart {
+	if a.Placement.Total == 1 ||
+		(a.Process.Fork && a.Workers == 1) ||
+		a.Order == spec.OrderRestart {
 		a.Order = ""
 	}
 	if singleFork && a.Timeouts.Drain == spec.DefaultAloneDrainSeconds { // the default for a single fork-mode worker
@@ -241,7 +247,8 @@ func (f *Flags) updateCommand(c *appConfig, p programs) (warnings []Warning, err
 					f.record.oldApp.Name, clip(strings.Join(prev.args, " ")))))
 		}
 	}
-	if sameScript || isNode(found.Command[0]) && prev.interp != "" && isNode(prev.interp) {
+	if sameScript ||
+		(isNode(found.Command[0]) && prev.interp != "" && isNode(prev.interp)) {
 		if !f.IsSet("interpreter") {
 			if r.interpreter = prev.interp; prev.interp == "" {
 				r.interpreter = none

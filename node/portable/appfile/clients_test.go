@@ -43,7 +43,10 @@ func TestEdgeKeys(t *testing.T) {
 		t.Error(d, apps[0].Clients)
 	}
 	apps, warnings, err = load(t, dir, "ecosystem.json", `{"apps": [{"script": "server.js", "compress": {"level": 3}, "rate_limit": "5/s", "access_log": "access.log"}]}`)
-	if err != nil || len(warnings) != 1 || !strings.Contains(string(warnings[0]), "compress, access_log, rate_limit") || !apps[0].Web.IsZero() {
+	if err != nil ||
+		len(warnings) != 1 ||
+		!strings.Contains(string(warnings[0]), "compress, access_log, rate_limit") ||
+		!apps[0].Web.IsZero() {
 		t.Errorf("%v %v %+v", warnings, err, apps)
 	}
 	for source, want := range map[string]string{

@@ -33,7 +33,9 @@ func (d *draft) readKeys(v value) {
 		}
 		cur := rankedEntry{e, rank}
 		prev, dup := found[i]
-		if dup && prev.value.isPresent() && (cur.rank > prev.rank || !cur.value.isPresent()) {
+		if dup &&
+			prev.value.isPresent() &&
+			(cur.rank > prev.rank || !cur.value.isPresent()) {
 			cur, prev = prev, cur
 		}
 		if dup && prev.value.isPresent() && prev.value.json() != cur.value.json() {
@@ -66,7 +68,9 @@ func (d *draft) convertPM2Value(o Option, e entry) value {
 }
 
 func (v value) isPresent() bool {
-	return v.kind != null && !(v.kind == text && v.word == "") && !(v.kind == boolean && v.word == "false")
+	return v.kind != null &&
+		!(v.kind == text && v.word == "") &&
+		!(v.kind == boolean && v.word == "false")
 }
 
 func (v value) nonEmptyKeys() (out []string) {
@@ -125,7 +129,8 @@ func correctTypo(key string, known []Option) string {
 		}
 		for _, name := range strings.Fields(o.Keys) {
 			n := config.Slips(key, name)
-			if len(key) < 3 || len(key) < 5 && len(name) == len(key) && !isAnagram(key, name) {
+			if len(key) < 3 ||
+				(len(key) < 5 && len(name) == len(key) && !isAnagram(key, name)) {
 				continue
 			}
 			if n < min(limit, len(name)) {

@@ -114,7 +114,10 @@ func (d *draft) applyProfile() error {
 	}
 	if defined := slices.Contains(d.file.profiles, name); defined || name != NoEnv || d.file.Start.Env != "" {
 		d.app.Process.Environment = name // NoEnv too, or the next deploy would follow the start command
-		if !defined && d.file.Env == "" && name != NoEnv && name != d.file.Start.Env {
+		if !defined &&
+			d.file.Env == "" &&
+			name != NoEnv &&
+			name != d.file.Start.Env {
 			d.warnOnce(fmt.Sprintf("no app has env_%s any more", clip(name)))
 		}
 	}
@@ -164,7 +167,7 @@ func updateVariables(vars map[string]string, args, environ []string) (map[string
 			continue
 		case name == "" && environ != nil:
 			return nil, fmt.Errorf("argument %d is not of the form NAME or NAME=value", i+1)
-		case name == "" || !hasValue && environ == nil:
+		case name == "" || (!hasValue && environ == nil):
 			return nil, fmt.Errorf("argument %d is not", i+1)
 		case !hasValue:
 			at := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })

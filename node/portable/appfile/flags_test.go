@@ -42,7 +42,7 @@ func TestWavesAndAssetsThatAreRefused(t *testing.T) {
 		t.Errorf("a time without a unit: got %v, want an error", got)
 	}
 	for word, want := range map[string]string{"/a/*=d": "[{/a d}]", "/a/=d": "[{/a d}]", "a=d": "", "/a=": "", "/a": ""} {
-		if got, err := readAssetFlag(word); (err != nil) != (want == "") || err == nil && fmt.Sprint(got) != want {
+		if got, err := readAssetFlag(word); (err != nil) != (want == "") || (err == nil && fmt.Sprint(got) != want) {
 			t.Errorf("assets %s: got %v, %v, want %q", word, got, err, want)
 		}
 	}

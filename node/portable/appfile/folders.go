@@ -69,7 +69,10 @@ func (d *draft) fileHints() []string {
 }
 
 func existsIn(dir, name string) bool {
-	if name == "" || name[0] == '-' || name[0] == '~' || filepath.IsAbs(name) {
+	if name == "" ||
+		name[0] == '-' ||
+		name[0] == '~' ||
+		filepath.IsAbs(name) {
 		return false
 	}
 	_, err := os.Stat(filepath.Join(dir, name))

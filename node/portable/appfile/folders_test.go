@@ -74,7 +74,9 @@ func TestFarFromTheFile(t *testing.T) {
 		_, warnings, err := load(t, dir, "srv/eco.json", `{ script: "`+dir+`/srv/server.js" }`, func(o *Source) {
 			o.Dir, o.Environ = filepath.Join(dir, cwd), []string{"PATH=" + dir + "/bin"}
 		})
-		if err != nil || (len(warnings) == 1) != warned || warned && !strings.Contains(string(warnings[0]), "folder, "+dir+"/home") {
+		if err != nil ||
+			(len(warnings) == 1) != warned ||
+			(warned && !strings.Contains(string(warnings[0]), "folder, "+dir+"/home")) {
 			t.Errorf("typed in %s: %q %v", cwd, warnings, err)
 		}
 	}
@@ -89,7 +91,10 @@ func TestWhatAFileSeesOfTheCommandLine(t *testing.T) {
 	const source = `const i = process.argv.indexOf('--env');
 module.exports = { apps: [{ name: 'a', script: 'server.js', env: { I: process.argv[i + 1], L: String(process.argv.length), V: process.argv[2] }, env_live: {} }] };`
 	apps, _, err := load(t, dir, "x.config.js", source, func(o *Source) { o.Environ, o.Env, o.Only = os.Environ(), "live", []string{"a"} })
-	if err != nil || apps[0].Env["I"] != "live" || apps[0].Env["L"] != "8" || apps[0].Env["V"] != "start" {
+	if err != nil ||
+		apps[0].Env["I"] != "live" ||
+		apps[0].Env["L"] != "8" ||
+		apps[0].Env["V"] != "start" {
 		t.Errorf("%+v %v", apps, err)
 	}
 }

@@ -85,7 +85,10 @@ func (f *Flags) checkDropped(old, app spec.App) error {
 	before, after := listEntries(old.Web), listEntries(app.Web)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		dropped := slices.DeleteFunc(slices.Clone(before[name]), func(entry string) bool { return slices.Contains(after[name], entry) })
-		if len(dropped) > 0 && old.Release > 0 && f.IsSet(name) && !f.replacesList(name) {
+		if len(dropped) > 0 &&
+			old.Release > 0 &&
+			f.IsSet(name) &&
+			!f.replacesList(name) {
 			return fmt.Errorf("-%s: %s would lose %s; give that too, or begin with -%[1]s '' to replace the list", name, old.Name,
 				strings.Join(dropped, ", "))
 		}
@@ -95,7 +98,10 @@ func (f *Flags) checkDropped(old, app spec.App) error {
 
 // withHosts returns the flags with -host naming all hosts that an app has afterwards. old is the cluster's version.
 func (f *Flags) withHosts(old spec.App) (_ *Flags, notes []string, err error) {
-	if f == nil || !f.IsSet("host") || old.Release == 0 || len(old.Web.Hosts) == 0 { // a stage's first copy has no release
+	if f == nil ||
+		!f.IsSet("host") ||
+		old.Release == 0 ||
+		len(old.Web.Hosts) == 0 { // a stage's first copy has no release
 		return f, nil, nil
 	}
 	hosts, err := f.keepHosts(old.Web.Hosts, f.app.Web.Hosts)

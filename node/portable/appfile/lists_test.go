@@ -52,7 +52,7 @@ func TestListsLoseOnlyWhatIsNamed(t *testing.T) {
 		"-path '' -path /admin":       "",
 	} {
 		_, err := resolveOverSite(t, line)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}

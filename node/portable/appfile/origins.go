@@ -108,10 +108,13 @@ func (f *Flags) RecordDefaults(app, given, old spec.App, fileKeys []string) spec
 		name, option := findOptionOf(key)
 		variable, isVariable := strings.CutPrefix(key, "env.")
 		_, wasGiven := given.Env[variable]
-		isDefault := name == key && (option.Flags != "" || key == "exec_mode") && !f.isNamed(option, fileKeys) &&
+		isDefault := name == key &&
+			(option.Flags != "" || key == "exec_mode") &&
+			!f.isNamed(option, fileKeys) &&
 			(!inherits || slices.Contains(before, key))
 		if isVariable {
-			isDefault = !wasGiven || inherits && slices.Contains(before, key) && old.Env[variable] == app.Env[variable]
+			isDefault = !wasGiven ||
+				(inherits && slices.Contains(before, key) && old.Env[variable] == app.Env[variable])
 		}
 		if isDefault {
 			saved.Defaults = append(saved.Defaults, key)

@@ -56,7 +56,9 @@ func (f *Flags) applyOverrides(app spec.App, environ []string, withFile bool) (s
 		name := flagAliases(t.name)[0]
 		key := overrideKeys()[name]
 		switch {
-		case key == "", withFile && !f.IsOverride(name) && (name != "env" || !isVariable(t.arg)):
+		case key == "", withFile &&
+			!f.IsOverride(name) &&
+			(name != "env" || !isVariable(t.arg)):
 			continue
 		case key == spec.VariableOverride && t.arg == "":
 			return app, fmt.Errorf("-%s: it is empty; give NAME=value, or NAME- to remove a variable", name)
@@ -68,7 +70,10 @@ func (f *Flags) applyOverrides(app spec.App, environ []string, withFile bool) (s
 				out.app = out.app.WithSetting(key+variable, spec.App{})
 			}
 			marks[key+variable] = !removed
-		case key == spec.HostsOverride && withFile && len(app.Web.Hosts) == 0 && app.Name != f.site:
+		case key == spec.HostsOverride &&
+			withFile &&
+			len(app.Web.Hosts) == 0 &&
+			app.Name != f.site:
 			continue
 		default:
 			marks[key] = marks[key] || t.arg != ""

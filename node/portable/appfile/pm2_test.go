@@ -84,7 +84,10 @@ func TestTableOfPM2(t *testing.T) {
 	dir := place(t)
 	read := func(keys string) spec.App {
 		t.Helper()
-		if !strings.HasPrefix(keys, "script") && !strings.HasPrefix(keys, "exec:") && !strings.HasPrefix(keys, "cmd") && !strings.HasPrefix(keys, "command") {
+		if !strings.HasPrefix(keys, "script") &&
+			!strings.HasPrefix(keys, "exec:") &&
+			!strings.HasPrefix(keys, "cmd") &&
+			!strings.HasPrefix(keys, "command") {
 			keys = `script: "server.js", ` + keys
 		}
 		apps, warnings, err := load(t, dir, "ecosystem.json", "{ apps: [{ "+keys+" }] }")

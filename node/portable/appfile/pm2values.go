@@ -65,7 +65,8 @@ func conversionFor(o Option) conversion {
 
 // orUnset returns null for false, 0 and the empty string, which PM2 treats as a missing key.
 func (v value) orUnset() value {
-	if n, ok := v.toFloat(); !v.isPresent() || v.kind == number && ok && n == 0 {
+	if n, ok := v.toFloat(); !v.isPresent() ||
+		(v.kind == number && ok && n == 0) {
 		return value{}
 	}
 	return v
@@ -99,7 +100,9 @@ func unwrapNumber(v value) value {
 		}
 		v = v.list[0]
 	}
-	if n, ok := v.toFloat(); ok && math.IsNaN(n) || !v.isPresent() || v.kind == text && strings.TrimSpace(v.word) == "" {
+	if n, ok := v.toFloat(); (ok && math.IsNaN(n)) ||
+		!v.isPresent() ||
+		(v.kind == text && strings.TrimSpace(v.word) == "") {
 		return value{}
 	}
 	return v
@@ -214,7 +217,10 @@ func convertExitCodes(v value) (_ value, warning string) {
 	}
 	codes := value{kind: list}
 	for _, e := range v.list {
-		if n, ok := e.toFloat(); ok && n >= 0 && n <= maxCount && n == math.Trunc(n) {
+		if n, ok := e.toFloat(); ok &&
+			n >= 0 &&
+			n <= maxCount &&
+			n == math.Trunc(n) {
 			codes.list = append(codes.list, numberValue(n))
 		} else if e.kind != null {
 			warning = e.shown() + " is not an exit code, and is ignored"

@@ -127,7 +127,11 @@ func TestNumbersInEachFormat(t *testing.T) {
 				t.Skip("no node in PATH: install Node.js to run this test")
 			}
 			apps, warnings, err := load(t, dir, name, source, func(o *Source) { o.Environ = os.Environ() })
-			if err != nil || len(warnings) > 0 || apps[0].Workers != 0 || apps[0].Restart.Max != maxCount || apps[0].Timeouts.Kill != 1.5 {
+			if err != nil ||
+				len(warnings) > 0 ||
+				apps[0].Workers != 0 ||
+				apps[0].Restart.Max != maxCount ||
+				apps[0].Timeouts.Kill != 1.5 {
 				t.Errorf("%+v %q %v", apps, warnings, err)
 			}
 		})

@@ -95,7 +95,10 @@ func setIgnoreWatch(d *draft, v value) error {
 	}
 	d.app.Restart.IgnoreWatch = nil
 	for _, p := range patterns {
-		if d.file.isScript() && len(p) > 2 && p[0] == '/' && p[len(p)-1] == '/' {
+		if d.file.isScript() &&
+			len(p) > 2 &&
+			p[0] == '/' &&
+			p[len(p)-1] == '/' {
 			d.warnOnce("ignore_watch: regular expressions are ignored; write patterns like node_modules or *.log")
 			continue
 		}
@@ -171,14 +174,20 @@ func (d *draft) checkJob() {
 		r.Timeout = 0
 		d.warnOnce("timeout is ignored: it applies only to jobs and steps, which have autorestart: false")
 	}
-	if zone := d.app.Env["TZ"]; zone != "" && zone != "UTC" && r.Cron != "" && !strings.Contains(r.Cron, "TZ=") {
+	if zone := d.app.Env["TZ"]; zone != "" &&
+		zone != "UTC" &&
+		r.Cron != "" &&
+		!strings.Contains(r.Cron, "TZ=") {
 		d.warnOnce(fmt.Sprintf("cron uses the server's time zone, not the app's TZ; to set the zone, write %q", "TZ="+zone+" "+r.Cron))
 	}
 }
 
 func setCron(d *draft, v value) error {
 	pattern, err := v.scalar()
-	if err != nil || pattern == "" || pattern == "0" || pattern == "false" {
+	if err != nil ||
+		pattern == "" ||
+		pattern == "0" ||
+		pattern == "false" {
 		d.app.Restart.Cron = ""
 		return err
 	}

@@ -316,7 +316,7 @@ func parseHtpasswd(users map[string]string, text string) error {
 		if isPlain {
 			password = plain
 		}
-		if !ok || !isPlain && !spec.IsHashed(password) {
+		if !ok || (!isPlain && !spec.IsHashed(password)) {
 			return fmt.Errorf("line %d of the file is not an htpasswd entry hashed with bcrypt, MD5 or SHA; "+
 				"recreate it with htpasswd -B", i+1)
 		}

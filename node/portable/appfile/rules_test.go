@@ -111,7 +111,10 @@ func TestWrongRules(t *testing.T) {
 	} {
 		for _, name := range []string{"ecosystem.json", "meshnode.json"} {
 			_, _, err := load(t, dir, name, `{"apps": [{script: "server.js", name: "a", hosts: "a.test", `+keys+`}]}`)
-			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "\n") {
+			if err == nil ||
+				!strings.Contains(err.Error(), want) ||
+				strings.Contains(err.Error(), "secret") ||
+				strings.Contains(err.Error(), "\n") {
 				t.Errorf("%s: %s: %v, want %s", name, keys, err, want)
 			}
 		}

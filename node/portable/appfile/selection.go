@@ -71,7 +71,7 @@ func (f *file) stubApps(list []indexedApp) (out []spec.App) {
 // findByName returns the indexes of the apps called want, with or without the suffix that append_env_to_name adds.
 func (f *file) findByName(list []value, names []string, want string) (out []int) {
 	for i, name := range names {
-		if name == want || appendsProfile(list[i]) && name+"-"+cmp.Or(f.Env, f.Start.Env) == want {
+		if name == want || (appendsProfile(list[i]) && name+"-"+cmp.Or(f.Env, f.Start.Env) == want) {
 			out = append(out, i)
 		}
 	}

@@ -61,7 +61,9 @@ func (c *appConfig) setPlaceholderCommand() error {
 // resolveServiceMode selects port mode, which serves and connect need. A Node.js program may ignore PORT, so its mode must be explicit.
 func (c *appConfig) resolveServiceMode() {
 	a := &c.app
-	if !a.Service.IsZero() && (a.Mode == "" || a.Mode == spec.ModeAuto) && !StartsNode(a.Command) {
+	if !a.Service.IsZero() &&
+		(a.Mode == "" || a.Mode == spec.ModeAuto) &&
+		!StartsNode(a.Command) {
 		a.Mode = spec.ModePort
 	}
 }

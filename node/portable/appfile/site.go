@@ -170,7 +170,10 @@ func rateOf(v value) (spec.Rate, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSuffix(number, "r")) // as NGINX has it
 	seconds, serr := parseSeconds(period)
-	if err != nil || serr != nil || n < 1 || seconds == 0 {
+	if err != nil ||
+		serr != nil ||
+		n < 1 ||
+		seconds == 0 {
 		return spec.Rate{}, fmt.Errorf("%q is not a valid rate, like 100/m or 50/10s", clip(word))
 	}
 	return spec.Rate{Requests: n, Seconds: seconds}, nil

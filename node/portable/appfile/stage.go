@@ -82,8 +82,12 @@ func WithSharedPort(app spec.App) spec.App {
 // withoutOwnPorts removes the listen addresses, which the original app keeps. A Node.js worker still gets its PORT variable.
 func withoutOwnPorts(app spec.App) spec.App {
 	_, isSet := app.Env["PORT"]
-	if _, isSecret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 && StartsNode(app.Command) && !isSet && !isSecret &&
-		app.Mode != spec.ModePort && app.Mode != spec.ModeSocket {
+	if _, isSecret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 &&
+		StartsNode(app.Command) &&
+		!isSet &&
+		!isSecret &&
+		app.Mode != spec.ModePort &&
+		app.Mode != spec.ModeSocket {
 		if _, port, err := net.SplitHostPort(app.Listen[0]); err == nil {
 			app = app.WithSetting(spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})
 		}

@@ -16,7 +16,10 @@ func TestStagedSiteSharesNothingWithItsOriginal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Name != "shop-qa" || got.Namespace != "web-qa" || len(got.Listen) > 0 || got.Env["PORT"] != "3000" {
+	if got.Name != "shop-qa" ||
+		got.Namespace != "web-qa" ||
+		len(got.Listen) > 0 ||
+		got.Env["PORT"] != "3000" {
 		t.Errorf("%s in %s listens on %v with PORT=%s", got.Name, got.Namespace, got.Listen, got.Env["PORT"])
 	}
 	if want := []string{"qa.shop.test", "*.qa.shop.test"}; !slices.Equal(got.Web.Hosts, want) {
@@ -56,7 +59,10 @@ func TestStageKeepsWhatTheAppHasChosen(t *testing.T) {
 	site.Web.Hosts, site.Clients.ProxyProtocol = []string{"a.test", "www.a.test"}, []string{":3000", spec.AllAddresses}
 	site.Web.Redirects = []spec.Redirect{{From: "www.a.test/*", To: "https://a.test.org/*"}}
 	got, err := CopyForStage(site, site, "qa")
-	if err != nil || got.Name != "shop-qa" || got.Namespace != "" || got.Env["PORT"] != "1" ||
+	if err != nil ||
+		got.Name != "shop-qa" ||
+		got.Namespace != "" ||
+		got.Env["PORT"] != "1" ||
 		!slices.Equal(got.Clients.ProxyProtocol, []string{spec.AllAddresses}) {
 		t.Fatalf("got %+v, %v", got, err)
 	}

@@ -87,7 +87,8 @@ func explainJSON(p *jsonReader, err error) error {
 		return errSmartQuotes
 	case r == '#':
 		return errors.New("a comment in JSON begins with //; replace the #")
-	case p.nodes == 1 && (strings.HasPrefix(p.rest, "apps:") || strings.HasPrefix(p.rest, "- ") || strings.HasPrefix(p.rest, "---")):
+	case p.nodes == 1 &&
+		(strings.HasPrefix(p.rest, "apps:") || strings.HasPrefix(p.rest, "- ") || strings.HasPrefix(p.rest, "---")):
 		return errors.New("this looks like YAML; give the file a name that ends in .yaml")
 	}
 	return err

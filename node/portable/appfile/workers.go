@@ -110,7 +110,9 @@ func readWave(v value) (spec.Wave, error) {
 	}
 	digits, isPercent := strings.CutSuffix(strings.TrimSpace(word), "%")
 	switch n, err := strconv.Atoi(strings.TrimSpace(digits)); {
-	case err != nil || n < 1 || isPercent && n > 100:
+	case err != nil ||
+		n < 1 ||
+		(isPercent && n > 100):
 		return spec.Wave{}, fmt.Errorf("%q is neither a number of workers like 1 nor a percentage like 25%%", clip(word))
 	case isPercent:
 		return spec.Wave{Percent: n}, nil

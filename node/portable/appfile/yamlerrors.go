@@ -84,7 +84,7 @@ func (m yamlMistake) findLine(lines []string, failure *yaml.LoadError) int {
 		if !errors.As(err, &newErr) {
 			return err == nil
 		}
-		return newErr.Mark.Line > failure.Mark.Line || newErr.Mark.Line == failure.Mark.Line && newErr.Message != failure.Message
+		return newErr.Mark.Line > failure.Mark.Line || (newErr.Mark.Line == failure.Mark.Line && newErr.Message != failure.Message)
 	}
 	if slices.Equal(repaired, lines) || !fixesError(len(lines)) {
 		return 0
@@ -190,7 +190,11 @@ func checkUnquoted(n *yaml.Node, isKey bool) error {
 	}
 	for i, r := range n.Value {
 		before, after := n.Value[:i], n.Value[i+utf8.RuneLen(r):]
-		atBoundary := before == "" || before == "-" || strings.HasSuffix(before, ":") || after == "" || after[0] == '#'
+		atBoundary := before == "" ||
+			before == "-" ||
+			strings.HasSuffix(before, ":") ||
+			after == "" ||
+			after[0] == '#'
 		if isInvisible(r) && (isKey || atBoundary) {
 			return invisibleError(r)
 		}

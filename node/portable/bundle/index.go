@@ -76,7 +76,11 @@ func parseRoot(data []byte) (Root, error) {
 	case r.Version != formatVersion:
 		return r, fmt.Errorf("the bundle has format %d, and this version of meshnode reads %d: upgrade this server", r.Version,
 			formatVersion)
-	case r.Files < 0 || r.Files > MaxFiles || r.Bytes < 0 || r.Bytes > MaxBytes || len(r.Index) == 0:
+	case r.Files < 0 ||
+		r.Files > MaxFiles ||
+		r.Bytes < 0 ||
+		r.Bytes > MaxBytes ||
+		len(r.Index) == 0:
 		return r, errors.New("the root of the bundle exceeds the limits")
 	}
 	return r, nil

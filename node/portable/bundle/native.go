@@ -39,7 +39,7 @@ func findNativePackages(f *fileList, node string) []NativePackage {
 	var names []string
 	for _, file := range f.files {
 		isModule := path.Ext(file.Path) == ".node"
-		if !file.Mode.IsRegular() || !isModule && !f.isPlatformProgram(file) {
+		if !file.Mode.IsRegular() || (!isModule && !f.isPlatformProgram(file)) {
 			continue
 		}
 		name := basePackageName(file.Path)
@@ -48,8 +48,8 @@ func findNativePackages(f *fileList, node string) []NativePackage {
 			name = file.Path
 		}
 		platform, versionTied := detectPlatform(filepath.Join(f.dir, filepath.FromSlash(file.Path)))
-		if platform == "" || byName[name] == nil && len(names) == maxResults ||
-			!strings.HasPrefix(platform, "linux/") && f.isNonLinuxPackage(file.Path) {
+		if platform == "" || (byName[name] == nil && len(names) == maxResults) ||
+			(!strings.HasPrefix(platform, "linux/") && f.isNonLinuxPackage(file.Path)) {
 			continue
 		}
 		if byName[name] == nil {
@@ -208,7 +208,10 @@ func (f *fileList) isNonLinuxPackage(file string) bool {
 	var m struct {
 		OS []string `json:"os"`
 	}
-	return err == nil && packagejson.Decode(text, &m) == nil && len(m.OS) > 0 && !slices.Contains(m.OS, "linux") &&
+	return err == nil &&
+		packagejson.Decode(text, &m) == nil &&
+		len(m.OS) > 0 &&
+		!slices.Contains(m.OS, "linux") &&
 		!strings.HasPrefix(m.OS[0], "!")
 }
 

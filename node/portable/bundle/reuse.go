@@ -127,13 +127,19 @@ func (d *donor) tryMove(f File, id Name, dstDir int, t Target) (fileStamp, bool)
 		return fileStamp{}, false
 	}
 	name, before := path.Base(f.Path), stampFromStat(&s)
-	if unix.Fstat(fd, &s) != nil || stampFromStat(&s) != before || s.Nlink != 1 || !t.matchesOwner(&s) ||
+	if unix.Fstat(fd, &s) != nil ||
+		stampFromStat(&s) != before ||
+		s.Nlink != 1 ||
+		!t.matchesOwner(&s) ||
 		unix.Renameat(int(d.dir.Fd()), name, dstDir, name) != nil {
 		return fileStamp{}, false
 	}
 	ok = t.setMetadata(fd, &s, f) == nil
 	lease, _ := unix.FcntlInt(uintptr(fd), unix.F_GETLEASE, 0) // broken if a writer has opened the file since
-	if !ok || lease != unix.F_RDLCK || unix.Fstatat(dstDir, name, &s, unix.AT_SYMLINK_NOFOLLOW) != nil || s.Ino != before.Inode {
+	if !ok ||
+		lease != unix.F_RDLCK ||
+		unix.Fstatat(dstDir, name, &s, unix.AT_SYMLINK_NOFOLLOW) != nil ||
+		s.Ino != before.Inode {
 		_ = unix.Unlinkat(dstDir, name, 0) // on failure, the caller's attempt to create the file reports an error
 		return fileStamp{}, false
 	}

@@ -52,7 +52,7 @@ func newSegment(files []File, stamps []fileStamp, listedAt time.Time) *segment {
 		if !f.Mode.IsRegular() {
 			continue
 		}
-		if age := listedAt.Sub(time.Unix(0, stamps[i].Changed)); age < minAgeFine || stamps[i].isCoarse() && age < minAgeCoarse {
+		if age := listedAt.Sub(time.Unix(0, stamps[i].Changed)); age < minAgeFine || (stamps[i].isCoarse() && age < minAgeCoarse) {
 			return s
 		}
 		s.bytes += f.Size

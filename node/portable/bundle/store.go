@@ -63,7 +63,7 @@ func (s *ChunkStore) Missing(names []Name) []Name {
 		var st unix.Stat_t
 		path := s.chunkPath(n)
 		if unix.Fstatat(dir, path[len(s.dir)+1:], &st, 0) != nil ||
-			now.Sub(time.Unix(st.Mtim.Unix())) > touchAfter && os.Chtimes(path, now, now) != nil {
+			(now.Sub(time.Unix(st.Mtim.Unix())) > touchAfter && os.Chtimes(path, now, now) != nil) {
 			out = append(out, n)
 		}
 	}

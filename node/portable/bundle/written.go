@@ -34,7 +34,9 @@ func CheckWritten(dir string, entries []string, begun time.Time) error {
 		_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, _ error) error {
 			switch {
 			case e == nil: // dir itself cannot be read
-			case e.IsDir() && name != dir && (e.Name() == "node_modules" || e.Name()[0] == '.'):
+			case e.IsDir() &&
+				name != dir &&
+				(e.Name() == "node_modules" || e.Name()[0] == '.'):
 				return fs.SkipDir
 			case e.Name() == filepath.Base(file) && !isOld(name):
 				moved = name

@@ -32,7 +32,7 @@ func TestSettingsAtTheirLimits(t *testing.T) {
 		for _, n := range []int{tt.limit, tt.limit + 1} {
 			s := Settings{Node: "n", Bind: ":1", DataDir: "/d", LogLevel: "info", Tags: map[string]string{}}
 			tt.set(&s, n)
-			if err := s.Validate(); (err == nil) != (n == tt.limit) || err != nil && !strings.HasPrefix(err.Error(), "-"+tt.flag+":") {
+			if err := s.Validate(); (err == nil) != (n == tt.limit) || (err != nil && !strings.HasPrefix(err.Error(), "-"+tt.flag+":")) {
 				t.Errorf("case %d, %s with %d: got %v", i, tt.flag, n, err)
 			}
 		}

@@ -129,7 +129,7 @@ func TestLaterFactsAreReported(t *testing.T) {
 		now := Running{Seen: tt.later, Data: slices.Sorted(maps.Keys(tt.later.Files)), Workers: tt.workers, Servers: tt.servers}
 		m, isCertain := Review(app, now)
 		if (m.What == "") != (tt.says == "") || !strings.Contains(m.What, tt.says) || isCertain != tt.isCertain ||
-			m.What != "" && !strings.Contains(m.JoinAdvice(), "meshnode ") {
+			(m.What != "" && !strings.Contains(m.JoinAdvice(), "meshnode ")) {
 			t.Errorf("%+v: got %+v, %t", tt, m, isCertain)
 		}
 	}

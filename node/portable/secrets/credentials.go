@@ -89,7 +89,10 @@ func listIdentities(name string, variables map[string]string, isSecret bool) []s
 	isReference := strings.Contains(value, "${")                  // each copy of a project fills in its own values
 	isPublic := IsPublic(upper) && !storeURLRE.MatchString(value) // DATABASE_PUBLIC_URL is the address for clients from outside
 	isNumber := strings.Trim(value, "0123456789") == "" && !strings.Contains(upper, "PASS")
-	if (isReference || isPublic || isNumber) && !isSecret || value == spec.Masked || settingValueRE.MatchString(value) {
+	if ((isReference || isPublic || isNumber) &&
+		!isSecret) ||
+		value == spec.Masked ||
+		settingValueRE.MatchString(value) {
 		return nil
 	}
 	if group := storeHostRE.FindStringSubmatch(upper); group != nil {

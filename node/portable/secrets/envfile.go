@@ -24,7 +24,7 @@ var envLineRE = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)(?:[ \t
 func IsEnvFile(name string, command []string) bool {
 	base := path.Base(name)
 	isNamed := func(word string) bool { return strings.Contains(word, "env") && strings.HasSuffix(word, base) }
-	isLoaded := slices.Contains(listUsualEnvFiles(), base) || strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed)
+	isLoaded := slices.Contains(listUsualEnvFiles(), base) || (strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed))
 	return isLoaded && !isInPackage(name)
 }
 
@@ -44,7 +44,8 @@ func IsSettingsFile(name string) bool {
 	stem, ext, _ := strings.Cut(base, ".")
 	isConfig := (folder == "config" || stem == "config") && slices.Contains([]string{"json", "json5", "yaml", "yml", "toml"}, ext) &&
 		slices.Contains([]string{"config", "default", "production", "local", "database"}, stem)
-	return !isInPackage(name) && (isConfig || name == "package.json" || name == "Procfile")
+	return !isInPackage(name) &&
+		(isConfig || name == "package.json" || name == "Procfile")
 }
 
 func isInPackage(name string) bool { return strings.Contains("/"+name, "/node_modules/") }

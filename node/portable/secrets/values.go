@@ -43,7 +43,10 @@ func ListHidden(plain, secret []string) (texts []string) {
 func listForms(name, value string, isSecret bool) (forms []string) {
 	upper := strings.ToUpper(name)
 	parts := listURLTokens(value)
-	isNamed := secretNameRE.MatchString(upper) && !settingNameRE.MatchString(upper) && !IsPublic(upper) && !strings.HasPrefix(value, "/")
+	isNamed := secretNameRE.MatchString(upper) &&
+		!settingNameRE.MatchString(upper) &&
+		!IsPublic(upper) &&
+		!strings.HasPrefix(value, "/")
 	if isSecret || isNamed {
 		parts = append(parts, strings.FieldsFunc(strings.ReplaceAll(value, `\n`, "\n"), isLineEnd)...)
 	}

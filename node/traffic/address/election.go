@@ -179,7 +179,10 @@ func (e *election) step(in stepInput) actions {
 		return e.stepAsOwner(in)
 	case in.renewDue && in.present && in.carrier: // left by the previous node process
 		return e.takeOwnership(in)
-	case !in.eligible || !in.carrier || in.leaving || noBetterThanOwner:
+	case !in.eligible ||
+		!in.carrier ||
+		in.leaving ||
+		noBetterThanOwner:
 		e.setRole(standby)
 		return actions{}
 	case in.now.Before(e.waitUntil):
@@ -235,7 +238,7 @@ func spreadAddresses(all []*election, own penalty, now time.Time) []bool {
 		best, lowest := all[i].self, own
 		for other, b := range all[i].bidders {
 			order := cmp.Or(cmp.Compare(b.penalty, lowest), cmp.Compare(count[other], count[best]))
-			if order < 0 || order == 0 && other.less(best) {
+			if order < 0 || (order == 0 && other.less(best)) {
 				best, lowest = other, b.penalty
 			}
 		}

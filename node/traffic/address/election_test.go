@@ -105,7 +105,10 @@ func (n *network) send(from *server, address int, k messageKind) {
 		n.clients[address] = from.mac
 	}
 	for _, to := range n.servers {
-		if to == from || from.detached || to.detached || n.random.Float64() < n.loss {
+		if to == from ||
+			from.detached ||
+			to.detached ||
+			n.random.Float64() < n.loss {
 			continue
 		}
 		switch {
@@ -196,7 +199,7 @@ func TestOneOwnerRemainsAfterASplit(t *testing.T) {
 			}
 			n.run(10 * time.Second)
 			cutOff.detached = false
-			if minOwners, _ := n.run(time.Second); minOwners == 0 || n.owner(t, 0) == cutOff && noticed {
+			if minOwners, _ := n.run(time.Second); minOwners == 0 || (n.owner(t, 0) == cutOff && noticed) {
 				t.Errorf("noticed %v: no owner, or the isolated one", noticed)
 			}
 		})

@@ -44,7 +44,8 @@ func (f *floatingIP) findLink(k *kernel, all []InterfaceAddress) (link, error) {
 	f.present, f.listedFirst = false, false
 	for _, a := range all {
 		mayBeSource := a.Prefix.Addr().Is4() && !a.IsFloating && a.Flags&unix.IFA_F_SECONDARY == 0
-		f.listedFirst = f.listedFirst || a.Index == holderIndex && f.IP.Is4() && mayBeSource
+		f.listedFirst = f.listedFirst ||
+			(a.Index == holderIndex && f.IP.Is4() && mayBeSource)
 		switch {
 		case a.Prefix.Addr() == f.IP && !a.IsFloating:
 			return link{}, errConfiguredByOther()
@@ -74,7 +75,11 @@ func (f *floatingIP) findLink(k *kernel, all []InterfaceAddress) (link, error) {
 		return l, fixableError{l.name + " does not use ARP", "choose an address in an Ethernet network that the servers share"}
 	}
 	f.present = err == nil && holderIndex == l.index
-	f.unrouted = f.present && f.offSubnet && f.Interface != "" && f.Bits != f.IP.BitLen() && !k.hasReturnRoute(f.IP, l.index)
+	f.unrouted = f.present &&
+		f.offSubnet &&
+		f.Interface != "" &&
+		f.Bits != f.IP.BitLen() &&
+		!k.hasReturnRoute(f.IP, l.index)
 	return l, err
 }
 

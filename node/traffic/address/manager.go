@@ -135,7 +135,7 @@ func (m *Manager) setAddresses(want []spec.FloatingAddress) {
 			f = stale[i]
 			stale = slices.Delete(stale, i, i+1)
 			// The address must be re-added to drop the IPv4 route to its previous network.
-			f.prefixChanged = f.prefixChanged || f.Bits != a.Bits && a.IP.Is4()
+			f.prefixChanged = f.prefixChanged || (f.Bits != a.Bits && a.IP.Is4())
 		} else {
 			m.lastRenewal = time.Time{}
 		}

@@ -38,7 +38,10 @@ func TestConfigureKeepsKnownAddresses(t *testing.T) {
 	a.Bits, b.Bits = 24, 64
 	m.setAddresses([]spec.FloatingAddress{a, b})
 	m.setAddresses([]spec.FloatingAddress{a, b})
-	if !slices.Equal(m.addrs, before) || !before[0].prefixChanged || before[1].prefixChanged || before[0].Bits != 24 {
+	if !slices.Equal(m.addrs, before) ||
+		!before[0].prefixChanged ||
+		before[1].prefixChanged ||
+		before[0].Bits != 24 {
 		t.Errorf("got %+v and %+v, want the same entries, and only the first rerouted", m.addrs[0], m.addrs[1])
 	}
 	if m.setAddresses([]spec.FloatingAddress{b}); !slices.Equal(m.addrs, before[1:]) {
@@ -125,7 +128,10 @@ func TestReportNamesTheHolder(t *testing.T) {
 			api.LocalAddress{Owner: true, Holder: holder, Foreign: true}},
 	} {
 		got := (&floatingIP{election: tc.election, link: link{carrier: true}}).localStatus(now)
-		if got.Owner != tc.want.Owner || got.Holder != tc.want.Holder || got.Foreign != tc.want.Foreign || got.Problem != "" {
+		if got.Owner != tc.want.Owner ||
+			got.Holder != tc.want.Holder ||
+			got.Foreign != tc.want.Foreign ||
+			got.Problem != "" {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
 		}
 	}

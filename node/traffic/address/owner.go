@@ -95,7 +95,7 @@ func (e *election) stepAsOwner(in stepInput) actions {
 	}
 	var a actions
 	if in.renewDue {
-		if !in.present || o.lastSent == kindIsolated && !in.isolated {
+		if !in.present || (o.lastSent == kindIsolated && !in.isolated) {
 			o.restartAnnouncing()
 		}
 		o.renewedAt, o.lastSent = in.now, o.heartbeatKind(in)

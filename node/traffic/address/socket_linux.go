@@ -98,11 +98,16 @@ func (s *socket) readMessages(isOwner bool) []message {
 		}
 		// ENETDOWN is reported only once and also shows in the link flags. Packets of other VLANs arrive here too.
 		from, ok := sender.(*unix.SockaddrLinklayer)
-		if err != nil || !ok || from.Ifindex != s.dest.Ifindex || from.Pkttype == unix.PACKET_OTHERHOST {
+		if err != nil ||
+			!ok ||
+			from.Ifindex != s.dest.Ifindex ||
+			from.Pkttype == unix.PACKET_OTHERHOST {
 			continue
 		}
 		m, ok := s.decodePacket(b[:n], mac(from.Addr[:]))
-		if ok && (!slices.Contains(s.localMACs, m.from) || m.kind == kindReply && !isOwner && m.from != s.self) {
+		if ok &&
+			(!slices.Contains(s.localMACs, m.from) ||
+				(m.kind == kindReply && !isOwner && m.from != s.self)) {
 			out = append(out, m)
 		}
 	}

@@ -134,7 +134,7 @@ func (m *Manager) logRenewal(f *floatingIP, prevRole role) {
 
 func (m *Manager) renewAddresses(due []*floatingIP, ttl time.Duration) {
 	for _, f := range due {
-		if f.listedFirst || f.prefixChanged && f.present { // re-add it: outgoing connections use the first address, and old routes linger
+		if f.listedFirst || (f.prefixChanged && f.present) { // re-add it: outgoing connections use the first address, and old routes linger
 			f.listedFirst, f.prefixChanged = false, false
 			if err := m.kernel.removeAddress(f.IP, f.link.index); err != nil {
 				m.log.Warn("a floating address may be the source of outgoing connections", "addr", f.IP, "err", err)
@@ -143,7 +143,10 @@ func (m *Manager) renewAddresses(due []*floatingIP, ttl time.Duration) {
 	}
 	for i, err := range m.kernel.renewAddresses(due, ttl) {
 		f := due[i]
-		if err == nil && f.offSubnet && f.Bits > 0 && f.Bits < f.IP.BitLen() {
+		if err == nil &&
+			f.offSubnet &&
+			f.Bits > 0 &&
+			f.Bits < f.IP.BitLen() {
 			// Another route may work. If not, refreshInterfaces notices and status shows a warning.
 			_ = m.kernel.renewRoute(netip.PrefixFrom(f.IP, f.Bits), f.link.index, ttl)
 		}

@@ -28,7 +28,7 @@ func parseListenAddr(addr string) (key, host string, port int, ok bool) {
 
 func isLoopbackHost(host string) bool {
 	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback() || host == "localhost"
+	return (err == nil && a.IsLoopback()) || host == "localhost"
 }
 
 func (p *Plane) tcpAddrs(app string) []string {

@@ -95,7 +95,9 @@ func (c *callerRouter) IsShared(app string, port uint16) bool {
 		return false
 	}
 	shared := c.findPort(int(port))
-	return app == loopbackApp || c.isAdopting.Load() || shared != nil && (len(shared.guests) > 0 || shared.closed[app] != nil)
+	return app == loopbackApp ||
+		c.isAdopting.Load() ||
+		(shared != nil && (len(shared.guests) > 0 || shared.closed[app] != nil))
 }
 
 // WatchesClients reports whether the port's clients decide if the next deploy closes it.
@@ -143,7 +145,7 @@ func (c *callerRouter) findOwnSite(shared *sharedPort, owner listenKey, socket s
 		return ifGone
 	}
 	hasUser := func(l listener) bool {
-		return slices.Contains(l.users, socket.UID) || len(l.users) == 0 && c.runsAs(l.app, socket.UID)
+		return slices.Contains(l.users, socket.UID) || (len(l.users) == 0 && c.runsAs(l.app, socket.UID))
 	}
 	guest := findListener(shared.guests, hasUser)
 	if guest.app == "" {

@@ -81,7 +81,10 @@ func (c *callerRouter) judgeUser(port *closedPort, uid int) verdict {
 	}
 	for app := range port.config.Apps.Pointers() {
 		mayBeUser := uid == os.Getuid() || app.Process.User != ""
-		if mayBeUser && !port.site.Admits(app) && !app.IsDatabase() && c.runsAs(app.Name, uid) {
+		if mayBeUser &&
+			!port.site.Admits(app) &&
+			!app.IsDatabase() &&
+			c.runsAs(app.Name, uid) {
 			return verdict{isShared: true}
 		}
 	}
@@ -164,7 +167,10 @@ func (r *refusedCallers) listWarnings(c *spec.Cluster, node string, now time.Tim
 func listCallers(c *spec.Cluster, site spec.App) []string {
 	names := slices.Clone(site.Web.Callers)
 	for app := range c.Apps.Pointers() {
-		if len(site.Web.Callers) == 0 && app.ProjectName() != site.ProjectName() && !app.IsDatabase() && site.Admits(app) {
+		if len(site.Web.Callers) == 0 &&
+			app.ProjectName() != site.ProjectName() &&
+			!app.IsDatabase() &&
+			site.Admits(app) {
 			names = append(names, cmp.Or(app.ProjectName(), app.Name))
 		}
 	}

@@ -198,7 +198,10 @@ func (h *httpProxy) peekServerName(ctx context.Context, raw *net.TCPConn) (host 
 		if err == nil && n > 0 {
 			host, done = h.tls.ServerName(hello[:n])
 		}
-		return done || err != nil || n == 0 || n == len(hello)
+		return done ||
+			err != nil ||
+			n == 0 ||
+			n == len(hello)
 	})
 	return host
 }

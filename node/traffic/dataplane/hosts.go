@@ -217,7 +217,10 @@ func (p *Plane) ListUnreachable(scope api.Scope) (apps []string) {
 			pickerName = datagramsOf(name) // there is none for an app without addresses
 		}
 		picker := p.Balancer.Lookup(pickerName)
-		if picker != nil && !app.Stopped && !app.Job() && picker.IsUnreachable(now) {
+		if picker != nil &&
+			!app.Stopped &&
+			!app.Job() &&
+			picker.IsUnreachable(now) {
 			apps = append(apps, name)
 		}
 	}

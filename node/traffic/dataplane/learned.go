@@ -49,7 +49,10 @@ func newLearner(opts Options) *learner {
 
 func (l *learner) learnAddr(app, addr, key string) {
 	a, ok := l.cluster.State().Apps.Lookup(app)
-	if !ok || a.IsPreview() || slices.Contains(a.Listen, addr) || slices.Contains(a.Learned, addr) {
+	if !ok ||
+		a.IsPreview() ||
+		slices.Contains(a.Listen, addr) ||
+		slices.Contains(a.Learned, addr) {
 		return
 	}
 	l.enqueueChange(addrChange{app: app, addr: addr, key: key, queuedAt: time.Now()})
@@ -146,7 +149,7 @@ func (l *learner) recordBorrowed(ctx context.Context, change addrChange) {
 		command.Listen, command.Gone = nil, command.Listen
 	}
 	isRecorded := slices.Contains(l.cluster.State().Apps.Get(change.app).Borrowed, change.addr)
-	if isRecorded != change.remove || !change.remove && !l.isStillListening(ctx, change) {
+	if isRecorded != change.remove || (!change.remove && !l.isStillListening(ctx, change)) {
 		return
 	}
 	_, err := l.cluster.Propose(ctx, fsm.Command{Learn: &command})

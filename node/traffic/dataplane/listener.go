@@ -110,7 +110,10 @@ func (r *routes) findSiteListener(to web.Endpoint) (key string, ok bool) {
 	defer r.mu.Unlock()
 	var best *listener
 	for k, l := range r.listeners {
-		matches := k.app == to.App && l.port > 0 && (to.Port == 0 || l.port == to.Port) && (to.Worker == "" || l.hasWorker(to.Worker))
+		matches := k.app == to.App &&
+			l.port > 0 &&
+			(to.Port == 0 || l.port == to.Port) &&
+			(to.Worker == "" || l.hasWorker(to.Worker))
 		if matches && (best == nil || l.isPreferredTo(best, port)) {
 			best, key = l, k.key
 		}

@@ -67,7 +67,9 @@ func (r *routes) syncPorts(only int, sitesWant bool) {
 		hasFailed := false
 		for _, d := range plan {
 			// A loopback socket beside another program would take some of that program's clients.
-			if d.wantsSocket && (d.isAsking || !r.cluster.Draining.Load()) && (d.app != loopbackApp || !hasFailed) {
+			if d.wantsSocket &&
+				(d.isAsking || !r.cluster.Draining.Load()) &&
+				(d.app != loopbackApp || !hasFailed) {
 				hasFailed = r.openSocket(d) != nil || hasFailed
 			}
 		}
@@ -118,7 +120,7 @@ func (r *routes) gatherPorts(c *spec.Cluster, only int) map[int]*portState {
 			continue
 		}
 		l.source, l.isProgramsOwn, l.bound = listed[k].source, listed[k].isProgramsOwn, bound[k]
-		l.isInherited = l.isInherited && l.bound.IsValid() && time.Since(r.started) < inheritedSocketTimeout ||
+		l.isInherited = (l.isInherited && l.bound.IsValid() && time.Since(r.started) < inheritedSocketTimeout) ||
 			r.inherited.hasPort(k, l.port)
 		l.isBorrowed = listed[k].isBorrowed
 		r.updateDemand(l)
@@ -135,7 +137,7 @@ func (r *routes) gatherPorts(c *spec.Cluster, only int) map[int]*portState {
 func (r *routes) updateDemand(l *listener) {
 	l.hasReadyWorker, l.isVacant = len(r.ready[l.app]) > 0, false
 	for _, reportsListens := range r.ready[l.app] {
-		l.isVacant = l.isVacant || reportsListens && !l.isUsed()
+		l.isVacant = l.isVacant || (reportsListens && !l.isUsed())
 	}
 	if !l.isVacant {
 		l.vacantSince = time.Time{}
@@ -178,7 +180,8 @@ func (r *routes) releaseSocket(d decision) {
 
 // openSocket opens a listener's socket, or moves it to or from the loopback.
 func (r *routes) openSocket(d decision) error {
-	if !d.isAsking && (d.bound.IsValid() && d.isLocal == d.wantsLocal || !r.isRouted(d.app)) {
+	if !d.isAsking &&
+		((d.bound.IsValid() && d.isLocal == d.wantsLocal) || !r.isRouted(d.app)) {
 		return nil
 	}
 	r.ensureGate(d.app)
@@ -187,11 +190,15 @@ func (r *routes) openSocket(d decision) error {
 		network = "tcp6"
 	}
 	bound, err := r.Proxy.Listeners.Listen(d.app, d.key, network, addr) // returns an open or inherited socket as it is
-	if err == nil && (d.wantsLocal || d.isLocal) && d.wantsLocal != bound.Addr().IsLoopback() {
+	if err == nil &&
+		(d.wantsLocal || d.isLocal) &&
+		d.wantsLocal != bound.Addr().IsLoopback() {
 		r.stopDirectAccepts(d.listener)
 		bound, err = r.Proxy.Listeners.Move(d.app, d.key, network, addr)
 	}
-	if err == nil && isLoopbackHost(d.host) && (d.isUsed() || d.source != configured) {
+	if err == nil &&
+		isLoopbackHost(d.host) &&
+		(d.isUsed() || d.source != configured) {
 		r.Proxy.Listeners.PreferLocal(d.app, d.key)
 	}
 	if err == nil && d.isUsed() {
@@ -242,9 +249,16 @@ func (p *Plane) checkListeners(now time.Time) (isUnsettled bool) {
 		if l.isVacant && l.port > 0 && l.source < stable {
 			vacant = append(vacant, l)
 		}
-		hasEnded := l.wasGuest && !l.isUsed() && !l.isBorrowed && (!apps.Has(l.app) || apps.Get(l.app).Stopped)
-		isUnsettled = isUnsettled || l.fault != nil && (l.app != loopbackApp || now.Before(l.retryUntil)) || l.isProgramsOwn || hasEnded ||
-			l.wasGuest && l.source == learned || l.isInherited
+		hasEnded := l.wasGuest &&
+			!l.isUsed() &&
+			!l.isBorrowed &&
+			(!apps.Has(l.app) || apps.Get(l.app).Stopped)
+		isUnsettled = isUnsettled ||
+			(l.fault != nil && (l.app != loopbackApp || now.Before(l.retryUntil))) ||
+			l.isProgramsOwn ||
+			hasEnded ||
+			(l.wasGuest && l.source == learned) ||
+			l.isInherited
 	}
 	r.mu.Unlock()
 	for _, l := range vacant {

@@ -54,7 +54,10 @@ func testNodeWorkerIsPickedWhileItListens(t *testing.T, p *testPlane) {
 	check(t, "a worker that serves nothing is ready", p.Balancer.Picker("job").Ready("job/0#1"), false)
 
 	private := p.routes.Listen(w, nodeipc.Query{})
-	check(t, "private port", private.Alone && private.Port > 0 && private.Address == "127.0.0.1" && !private.IPv6, true)
+	check(t, "private port", private.Alone &&
+		private.Port > 0 &&
+		private.Address == "127.0.0.1" &&
+		!private.IPv6, true)
 	must(t, private.Share.Close())
 }
 

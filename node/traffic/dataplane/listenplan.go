@@ -45,12 +45,18 @@ type claim struct {
 
 func (c *claim) yieldsTo(other *claim) bool {
 	switch {
-	case c == other || c.isInherited || other.isOptional && other.app.IsStaged():
+	case c == other ||
+		c.isInherited ||
+		(other.isOptional && other.app.IsStaged()):
 		return false
 	case other.app.Stopped:
-		return other.isListed && other.app.Saved().ReplacedBy == "" && !c.isListed && !c.hasSocket
+		return other.isListed &&
+			other.app.Saved().ReplacedBy == "" &&
+			!c.isListed &&
+			!c.hasSocket
 	case !other.isOptional:
-		return !c.hasSocket && (other.hasSocket || other.isListed || other.isUsed)
+		return !c.hasSocket &&
+			(other.hasSocket || other.isListed || other.isUsed)
 	case other.isInherited:
 		return true
 	case c.isListed != other.isListed:
@@ -76,7 +82,8 @@ func collectClaims(s portState) map[string]*claim {
 			byApp[l.app], all = c, append(all, c)
 		}
 		c.isListed, c.isOptional = c.isListed || l.source != unlisted, c.isOptional && l.source != configured
-		c.hasSocket, c.isInherited, c.isUsed = c.hasSocket || l.hasSocket(), c.isInherited || l.isInherited, c.isUsed || l.isUsed()
+		c.hasSocket, c.isInherited, c.isUsed = c.hasSocket ||
+			l.hasSocket(), c.isInherited || l.isInherited, c.isUsed || l.isUsed()
 	}
 	for _, c := range all {
 		c.isGuest = c.isOptional && !servesOnSitePort(s.config, c.app.Name, s.port) &&
@@ -89,7 +96,7 @@ func collectClaims(s portState) map[string]*claim {
 func planPort(s portState) (plan []decision) {
 	claims, hasRunningSite := collectClaims(s), false
 	for _, c := range claims {
-		hasRunningSite = hasRunningSite || c.app.Web.UsesSitePorts() && !c.app.Stopped
+		hasRunningSite = hasRunningSite || (c.app.Web.UsesSitePorts() && !c.app.Stopped)
 	}
 	for _, l := range s.listeners {
 		c := claims[l.app]
@@ -98,7 +105,10 @@ func planPort(s portState) (plan []decision) {
 		case c == nil || c.app.Stopped: // a worker may listen before its configuration is restored, or while it is being stopped
 			wantsSocket := l.isAsking && (c == nil || !c.isOptional)
 			// Its draining workers and its project's jobs must not reach the site that has the port now.
-			isGuest := hasRunningSite && !wantsSocket && !s.sitesHave && (l.isUsed() || l.isBorrowed && l.source == unlisted)
+			isGuest := hasRunningSite &&
+				!wantsSocket &&
+				!s.sitesHave &&
+				(l.isUsed() || (l.isBorrowed && l.source == unlisted))
 			plan = append(plan, decision{listener: l, wantsSocket: wantsSocket, isGuest: isGuest, borrows: l.isBorrowed,
 				isObsolete: !l.isUsed() && !isGuest})
 		default:
@@ -113,28 +123,45 @@ func planListener(s portState, l listener, claims map[string]*claim) decision {
 	isInUse := func(other listener) bool {
 		return other.isUsed() && claims[other.app] != nil && !claims[other.app].isGuest
 	}
-	hasMoved, isWanted := !l.isUsed() && c.isUsed, s.sitesWant || !c.isUsed && slices.ContainsFunc(s.listeners, isInUse)
+	hasMoved, isWanted := !l.isUsed() &&
+		c.isUsed, s.sitesWant || (!c.isUsed && slices.ContainsFunc(s.listeners, isInUse))
 	// An address that the app has left for another on the same port goes at once, because it may be open to more clients.
-	isGivenUp := l.source != configured && l.isVacant && !c.isGuest && (hasMoved && !l.vacantSince.IsZero() || !hasMoved && isWanted)
+	isGivenUp := l.source != configured &&
+		l.isVacant &&
+		!c.isGuest &&
+		((hasMoved && !l.vacantSince.IsZero()) ||
+			(!hasMoved && isWanted))
 	isExpired := !l.vacantSince.IsZero() && s.now.Sub(l.vacantSince) >= vacantTimeout
 	d := decision{listener: l, isGuest: c.isGuest, wantsLocal: c.app.Web.OwnPortClosed && !isLoopbackHost(cmp.Or(l.host, s.bind)),
-		unlearns: l.source == learned && s.port > 0 && (isGivenUp || isExpired || c.isGuest)}
+		unlearns: l.source == learned &&
+			s.port > 0 &&
+			(isGivenUp || isExpired || c.isGuest)}
 	switch {
-	case s.port == 0 || l.isProgramsOwn || c.isGuest || isGivenUp && l.source != stable:
+	case s.port == 0 ||
+		l.isProgramsOwn ||
+		c.isGuest ||
+		(isGivenUp && l.source != stable):
 	case servesOnSitePort(s.config, l.app, s.port):
 		d.wantsSocket, d.wantsLocal = l.bound.IsValid() && !s.sitesHave, l.isLocal // it stays as it is until the sites take it over
 	case l.isUsed() || l.source == configured:
 		d.wantsSocket = true
 	case l.source != unlisted:
-		d.wantsSocket = l.hasSocket() || !hasMoved && !isWanted
+		d.wantsSocket = l.hasSocket() || (!hasMoved && !isWanted)
 	default:
 		d.wantsSocket = l.hasSocket() && !isExpired && ModeOf(c.app) == supervisor.ModeCluster
 	}
 	// During a rollout, the other release may still listen on another server.
-	d.borrows = l.source == unlisted && (c.isGuest && l.isUsed() || l.isBorrowed && (!isExpired || c.app.Rollout.Open()))
+	d.borrows = l.source == unlisted &&
+		((c.isGuest && l.isUsed()) ||
+			(l.isBorrowed && (!isExpired || c.app.Rollout.Open())))
 	// An error stays while its worker runs or restarts, because the next one may hit it again.
-	keepsFault := l.fault != nil && (l.requester != "" || l.wasRequested && !l.hasReadyWorker)
-	d.isObsolete = l.source == unlisted && !l.isUsed() && !d.wantsSocket && !keepsFault && (!c.isGuest || isExpired)
+	keepsFault := l.fault != nil &&
+		(l.requester != "" || (l.wasRequested && !l.hasReadyWorker))
+	d.isObsolete = l.source == unlisted &&
+		!l.isUsed() &&
+		!d.wantsSocket &&
+		!keepsFault &&
+		(!c.isGuest || isExpired)
 	return d
 }
 
@@ -142,7 +169,8 @@ func planListener(s portState, l listener, claims map[string]*claim) decision {
 func planLoopbacks(s portState, apps []decision) (plan []decision) {
 	var hosts []string
 	for _, d := range apps {
-		if d.isGuest && !d.isObsolete || d.wantsSocket && d.wantsLocal {
+		if (d.isGuest && !d.isObsolete) ||
+			(d.wantsSocket && d.wantsLocal) {
 			hosts = append(hosts, "127.0.0.1", "::1")
 			if isLoopbackHost(d.host) && d.host != "localhost" {
 				hosts = append(hosts, d.host)
@@ -155,7 +183,10 @@ func planLoopbacks(s portState, apps []decision) (plan []decision) {
 	})
 	hasFailed := func(l listener) bool { return l.fault != nil && s.now.After(l.retryUntil) }
 	isForeign := slices.ContainsFunc(s.listeners, func(l listener) bool {
-		return l.app == loopbackApp && hasFailed(l) && slices.Contains(hosts, l.host) && l.host != "::1"
+		return l.app == loopbackApp &&
+			hasFailed(l) &&
+			slices.Contains(hosts, l.host) &&
+			l.host != "::1"
 	})
 	for _, l := range s.listeners {
 		if l.app == loopbackApp {
@@ -188,6 +219,8 @@ func (d decision) findBindHost(bind string) string {
 // covers reports whether connections to a loopback address may arrive at the listener. Go binds both families for any wildcard.
 func (d decision) covers(loopback, bind string) bool {
 	addr, err := netip.ParseAddr(d.findBindHost(bind))
-	return d.isProgramsOwn || d.wantsSocket &&
-		(err != nil || addr.String() == loopback || addr.IsUnspecified() && (!d.ipv6Only || loopback == "::1"))
+	return d.isProgramsOwn || (d.wantsSocket &&
+		(err != nil ||
+			addr.String() == loopback ||
+			(addr.IsUnspecified() && (!d.ipv6Only || loopback == "::1"))))
 }

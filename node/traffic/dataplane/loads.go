@@ -159,7 +159,7 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service, Streams: findStreams(app.name, entries)}
 		}
-		last[i].hasWorkers = r.Ready > 0 || isUpgrading && last[i].hasWorkers
+		last[i].hasWorkers = r.Ready > 0 || (isUpgrading && last[i].hasWorkers)
 		r.IsUpgrading = isUpgrading && last[i].hasWorkers
 		last[i].last.Set(app.picker, peer, r, at)
 	}

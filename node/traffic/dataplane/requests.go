@@ -133,7 +133,8 @@ func (p *Plane) cookieKeys() [][]byte {
 // syncSitePort opens, moves or closes a site port. The caller holds h.mu.
 func (h *httpProxy) syncSitePort(c *spec.Cluster, key, setting string, wanted bool) {
 	addr, state := net.JoinHostPort(h.appBind, c.Setting(setting)), h.ports[key]
-	if state.addr != "" && (!wanted || state.addr != addr || h.cluster.Draining.Load()) {
+	if state.addr != "" &&
+		(!wanted || state.addr != addr || h.cluster.Draining.Load()) {
 		h.Proxy.Listeners.Unlisten("", key)
 		state = sitePort{}
 	}

@@ -50,7 +50,7 @@ func (h *httpProxy) newReleaseLookup(name string) func(target string) uint64 {
 	return func(target string) uint64 {
 		if site.current.Load() == nil {
 			until := site.mixedUntil.Load()
-			if until == nil || time.Now().After(*until) && site.mixedUntil.CompareAndSwap(until, nil) {
+			if until == nil || (time.Now().After(*until) && site.mixedUntil.CompareAndSwap(until, nil)) {
 				return 0
 			}
 		}

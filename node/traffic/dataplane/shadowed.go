@@ -22,11 +22,14 @@ func (p *Plane) updateShadowed(ctx context.Context) {
 		_, isOurs := r.findPortOwner(port)
 		app := apps.Get(k.app)
 		isTaken := errors.Is(err, syscall.EADDRINUSE) && !isOurs && slices.Contains(app.Listen, keyToAddr(k.key))
-		if !isTaken || app.Stopped || !app.IsService() || app.IsPreview() { // no other app uses a preview's database
+		if !isTaken ||
+			app.Stopped ||
+			!app.IsService() ||
+			app.IsPreview() { // no other app uses a preview's database
 			continue
 		}
 		isInUse, isSure := p.isServiceInUse(ctx, k.app)
-		if isInUse || !isSure && !slices.Contains(p.unusedServices, k.app) {
+		if isInUse || (!isSure && !slices.Contains(p.unusedServices, k.app)) {
 			shadowed = append(shadowed, k.app)
 		} else {
 			unused = append(unused, k.app)
@@ -55,7 +58,9 @@ func (r *routes) isHeldBack(name string) bool {
 	// An app that cannot serve elsewhere does not go down for another project's service.
 	mayUse := func(service string) bool {
 		project := r.cluster.State().Apps.Get(service).Bundle.Project
-		return project == "" || project == app.Bundle.Project || app.Placement.Total != 1 && !app.HasOneServer()
+		return project == "" ||
+			project == app.Bundle.Project ||
+			(app.Placement.Total != 1 && !app.HasOneServer())
 	}
 	return app.Tier() != spec.TierData && !app.IsFileServer() && !slices.Contains(r.shadowed, name) &&
 		slices.ContainsFunc(r.shadowed, mayUse)

@@ -179,7 +179,10 @@ func testClosedSitePortWarns(t *testing.T, p *testPlane) {
 		p.apply(fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.SettingHTTPPort: fmt.Sprint(tc.port)}}})
 		p.requests.rebuildRoutes()
 		w := p.requests.portWarnings()
-		if len(w) != 1 || !w[0].Sites || !strings.Contains(w[0].What, fmt.Sprint(tc.port)) || !strings.HasPrefix(w[0].Remedy, tc.remedy) {
+		if len(w) != 1 ||
+			!w[0].Sites ||
+			!strings.Contains(w[0].What, fmt.Sprint(tc.port)) ||
+			!strings.HasPrefix(w[0].Remedy, tc.remedy) {
 			t.Errorf("got %+v, want one warning about port %d with remedy %q", w, tc.port, tc.remedy)
 		}
 	}

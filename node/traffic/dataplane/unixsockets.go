@@ -89,7 +89,10 @@ func (s *sharedSockets) backUpLinks(w supervisor.Worker) {
 	defer s.mu.Unlock()
 	s.leaving[w.ID] = w.App
 	for k, sock := range s.open {
-		if k.app != w.App || sock.path == "" || sock.isUnlinked() || sock.users[w.ID] && len(sock.users) == 1 {
+		if k.app != w.App ||
+			sock.path == "" ||
+			sock.isUnlinked() ||
+			(sock.users[w.ID] && len(sock.users) == 1) {
 			continue
 		}
 		sock.removeLink(backupPath(sock.path))

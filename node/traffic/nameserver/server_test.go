@@ -142,7 +142,10 @@ func TestFloodLimitsOnlyItsOwnClient(t *testing.T) {
 		}
 	}
 	isForgiven := l.admit(netip.MustParseAddr("2001:db8::1"), now.Add(time.Second)) == answerFully
-	if counts[answerFully] != 100 || counts[askForTCP] != 400 || others < 95 || !isForgiven {
+	if counts[answerFully] != 100 ||
+		counts[askForTCP] != 400 ||
+		others < 95 ||
+		!isForgiven {
 		t.Errorf("the flood gets %v, and %d of 100 others are answered; after a second: %v", counts, others, isForgiven)
 	}
 }

@@ -110,7 +110,8 @@ func (m *Monitor) runRound(ctx context.Context) {
 	hearsNoPeer, isUnprobed := len(next.report.Heard) == 0, now.Sub(m.server.LastProbed()) >= silenceTimeout
 	f := m.gatherFacts(hearsNoPeer, now)
 	var asked []api.VisitorReport
-	if len(m.probed) > 0 && (hearsNoPeer || isUnprobed) || hearsNoPeer && f.toScore() > 0 {
+	if (len(m.probed) > 0 && (hearsNoPeer || isUnprobed)) ||
+		(hearsNoPeer && f.toScore() > 0) {
 		asked = m.askPeers(ctx, f.toScore())
 	}
 	f.hasLostLink = before.isJudged && isUnprobed && hasLostLink(view.Node, asked)
@@ -122,7 +123,7 @@ func (m *Monitor) runRound(ctx context.Context) {
 		if counts {
 			others, lags = append(others, score), lags || isAhead
 		}
-		next.hasRelief = next.hasRelief || r.Score < scoreLostLink && slices.Contains(r.Heard, view.Node) // its own probes may be blocked
+		next.hasRelief = next.hasRelief || (r.Score < scoreLostLink && slices.Contains(r.Heard, view.Node)) // its own probes may be blocked
 	}
 	if lags {
 		f.penalty++
@@ -218,7 +219,7 @@ func (m *Monitor) LeaveDNS() {
 	limit := time.After(cacheTime + confirmTime)
 	for {
 		s := m.current.Load()
-		if time.Since(s.namedAt) >= cacheTime || s.reason == api.VisitorsStopping && !s.hasRelief {
+		if time.Since(s.namedAt) >= cacheTime || (s.reason == api.VisitorsStopping && !s.hasRelief) {
 			return
 		}
 		select {

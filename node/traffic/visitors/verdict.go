@@ -107,7 +107,10 @@ func (j *judge) confirm(reason string, now time.Time) string {
 	switch {
 	case reason == "":
 		j.worseSince, j.wasWell = time.Time{}, true
-	case !isUnplanned(reason) || reason == api.VisitorsNoLink || !j.wasWell || j.isOnProbation(now):
+	case !isUnplanned(reason) ||
+		reason == api.VisitorsNoLink ||
+		!j.wasWell ||
+		j.isOnProbation(now):
 		j.worseSince = now.Add(-confirmTime)
 	case j.worseSince.IsZero():
 		j.worseSince = now

@@ -130,7 +130,7 @@ func (m *Monitor) publishZone(name string, hosts []host, next *snapshot, now tim
 	// An isolated server still names itself, as the only one. But the others must not, in the moment in which its link returns.
 	own.IsWell = next.reason == "" && !next.isIsolated
 	for target, state := range m.probed {
-		own.HasIPv6 = own.HasIPv6 || target.addr.Is6() && state.isHeard(now)
+		own.HasIPv6 = own.HasIPv6 || (target.addr.Is6() && state.isHeard(now))
 	}
 	all := m.listCandidates(hosts, own, now)
 	zone := nameserver.Zone{Name: name, Own: own}

@@ -37,7 +37,10 @@ func actionsKeyChanged(ctx context.Context, b *bundleReader, builds []build, pre
 		return false
 	}
 	before, after := readActions(ctx, prev, builds[i].dir), readActions(ctx, b, builds[i].dir)
-	return len(before.Node)+len(before.Edge) > 0 && before.Key != "" && after.Key != "" && before.Key != after.Key
+	return len(before.Node)+len(before.Edge) > 0 &&
+		before.Key != "" &&
+		after.Key != "" &&
+		before.Key != after.Key
 }
 
 // FindActionsKey returns the key of the release that an app runs, or else of another app of its project. It is "" if they have none.

@@ -67,7 +67,7 @@ func listLiftedGuards(w spec.Web) []string {
 
 // liftsGuard reports whether a location may remove a guard that it inherits. An allow of its own replaces the address rules.
 func liftsGuard(l spec.Location, key string) bool {
-	return slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow) > 0
+	return slices.Contains(l.Off, key) || (key != "basic_auth" && len(l.Allow) > 0)
 }
 
 // isPath reports whether a location matches by path rather than by file name.
@@ -89,7 +89,8 @@ func listLostConditions(prev, later api.AssetRelease) []string {
 		key, location, _ := strings.Cut(lifted, " ")
 		wasGuarded := slices.ContainsFunc(prev.Conditions, func(condition string) bool {
 			guard, guarded, _ := strings.Cut(condition, " ")
-			return guard == key && (!isPath(guarded) || !isPath(location) || coversPath(guarded, location))
+			return guard == key &&
+				(!isPath(guarded) || !isPath(location) || coversPath(guarded, location))
 		})
 		if wasGuarded && !slices.Contains(lost, lifted) {
 			lost = append(lost, lifted)

@@ -91,7 +91,8 @@ func findBuilds(c *spec.Cluster, app spec.App) (builds, contested []string) {
 		siblingBuilds, root := guessBuilds(sibling), layoutOf(sibling).Root
 		for dir, confirmed := range dirs {
 			_, claimed := siblingBuilds[dir]
-			if _, holdsRoot := relativeTo(root, dir); !confirmed && (claimed || root != "" && holdsRoot) {
+			if _, holdsRoot := relativeTo(root, dir); !confirmed &&
+				(claimed || (root != "" && holdsRoot)) {
 				delete(dirs, dir)
 				contested = append(contested, dir)
 			}
@@ -104,8 +105,11 @@ func findBuilds(c *spec.Cluster, app spec.App) (builds, contested []string) {
 // listSiblings returns the project's other apps that accept connections.
 func listSiblings(c *spec.Cluster, app spec.App) (siblings []spec.App) {
 	add := func(other spec.App) {
-		hasClients := other.Web.IsHTTP() || other.Service.IsZero() && len(other.Addresses()) > 0 // a database serves no pages
-		if hasClients && other.Name != app.Name && !other.Bundle.IsZero() && other.Bundle.Project == app.Bundle.Project {
+		hasClients := other.Web.IsHTTP() || (other.Service.IsZero() && len(other.Addresses()) > 0) // a database serves no pages
+		if hasClients &&
+			other.Name != app.Name &&
+			!other.Bundle.IsZero() &&
+			other.Bundle.Project == app.Bundle.Project {
 			siblings = append(siblings, other)
 		}
 	}

@@ -127,7 +127,7 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	}
 	l.Releases = slices.Clone(l.Releases)
 	for _, r := range peer.Releases {
-		isBehind := r.Release > l.Seen || isServing(r) && peer.Seen < l.Seen // either this server or the peer lags
+		isBehind := r.Release > l.Seen || (isServing(r) && peer.Seen < l.Seen) // either this server or the peer lags
 		servesHere := slices.ContainsFunc(l.Releases, func(own api.AssetRelease) bool { return isServing(own) && own.Release == r.Release })
 		if isBehind || servesHere || r.Release <= max(l.Forgotten, peer.Forgotten) {
 			continue

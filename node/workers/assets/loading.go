@@ -24,8 +24,11 @@ func (mgr *Manager) startLoads(ctx context.Context, s *site) {
 	for _, r := range s.ledger.Releases {
 		l := s.loads[releaseKey(r)]
 		// Prefetch only trimmed manifests, which belong to previous releases. A serving release's chunks arrive with its folder.
-		if l == nil || l.cancel != nil || !s.needsManifests() || ctx.Err() != nil ||
-			l.manifest != nil && (!l.manifest.trimmed || l.fetched) {
+		if l == nil ||
+			l.cancel != nil ||
+			!s.needsManifests() ||
+			ctx.Err() != nil ||
+			(l.manifest != nil && (!l.manifest.trimmed || l.fetched)) {
 			continue
 		}
 		loadCtx, cancel := context.WithCancel(ctx)

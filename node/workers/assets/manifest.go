@@ -99,7 +99,9 @@ func newManifest(b *bundleReader, rules []folderRule, shared []string) *manifest
 		configured := false
 		for _, r := range rules {
 			rel, ok := relativeTo(file, r.dir)
-			if !ok || configured && r.kind == frameworkRule || !mayBePublic(rel) { // a configured prefix overrides a detected one
+			if !ok ||
+				(configured && r.kind == frameworkRule) ||
+				!mayBePublic(rel) { // a configured prefix overrides a detected one
 				continue
 			}
 			configured = configured || r.kind == assetsKeyRule
@@ -130,7 +132,9 @@ func listOpaqueURLs(b *bundleReader, rules []folderRule, shared []string) (urls 
 	}
 	for _, p := range paths {
 		for _, r := range rules {
-			if rel, ok := relativeTo(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootKeyRule && len(urls) < maxReleaseFiles {
+			if rel, ok := relativeTo(p, r.dir); (ok || spec.Within(r.dir, p)) &&
+				r.kind != rootKeyRule &&
+				len(urls) < maxReleaseFiles {
 				urls = append(urls, path.Join(r.urlPrefix, rel))
 			}
 		}
@@ -152,7 +156,10 @@ func (m *manifest) isOpaque(url string) bool {
 func findBundlerFolders(b *bundleReader, rules []folderRule) map[string]bool {
 	found := make(map[string]bool)
 	for file := range b.regularFiles() {
-		if isCovered(rules, file) && files.IsPageCode(file) && !found[path.Dir(file)] && rateHash(file) == likelyHash {
+		if isCovered(rules, file) &&
+			files.IsPageCode(file) &&
+			!found[path.Dir(file)] &&
+			rateHash(file) == likelyHash {
 			found[path.Dir(file)] = true
 		}
 	}

@@ -63,5 +63,6 @@ func nameSuffix(url string) string {
 }
 
 func isNameDelimiter(r rune) bool {
-	return r >= unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-~", r)
+	return r >= unicode.MaxASCII ||
+		(!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-~", r))
 }

@@ -51,7 +51,8 @@ func rateHash(name string) hashLevel {
 	}
 	size := len(found[2])
 	// Digits alone suggest a date in a photo's name, but a hash in a script's name.
-	isRandom := digits > 0 && (upper+lower > 0 || files.IsPageCode(name)) || size == 8 && upper >= 2
+	isRandom := (digits > 0 && (upper+lower > 0 || files.IsPageCode(name))) ||
+		(size == 8 && upper >= 2)
 	switch {
 	case isRandom && (found[1] != "" || size >= 16):
 		return likelyHash
@@ -85,7 +86,9 @@ func isAsset(url string, configured, bundled bool) (asset, immutable bool) {
 	}
 	level := rateHash(url)
 	if files.IsPageCode(url) {
-		return configured || level == likelyHash || level == possibleHash && bundled, level == likelyHash
+		return configured ||
+			level == likelyHash ||
+			(level == possibleHash && bundled), level == likelyHash
 	}
 	return level == likelyHash && (configured || bundled), true
 }
@@ -98,5 +101,6 @@ func isHashed(url string) bool {
 
 // isWorthWaiting reports whether a request may wait for an asset list to load. The app's other paths must not be delayed.
 func isWorthWaiting(url string) bool {
-	return mayBePublic(url) && isHashed(url) || files.IsPageCode(url) && rateHash(url) != noHash
+	return (mayBePublic(url) && isHashed(url)) ||
+		(files.IsPageCode(url) && rateHash(url) != noHash)
 }

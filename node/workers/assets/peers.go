@@ -22,7 +22,10 @@ const (
 // startSync completes a site's ledger (the releases whose assets are kept) from peers, in the background. restart replaces a running sync,
 // whose backoff may have grown long. The caller holds mu.
 func (mgr *Manager) startSync(ctx context.Context, s *site, restart bool) {
-	if !s.ledger.Incomplete || !mgr.caughtUp || s.syncsLeft > 0 && !restart || ctx.Err() != nil {
+	if !s.ledger.Incomplete ||
+		!mgr.caughtUp ||
+		(s.syncsLeft > 0 && !restart) ||
+		ctx.Err() != nil {
 		return
 	}
 	if s.cancelSync != nil {
@@ -50,11 +53,13 @@ func (mgr *Manager) syncLedger(ctx context.Context, s *site) (err error) {
 			if peer, ok := resp.Value.Apps[s.name]; ok && len(s.ledger.Releases) > 0 {
 				s.ledger = mergeLedger(s.ledger, peer, resp.At, resp.Value.Now)
 				// The peer's ledger must be for the same app (Created) and cover at least the same releases (Seen).
-				complete = complete || !peer.Incomplete && peer.Created == s.ledger.Created && peer.Seen >= s.ledger.Seen
+				complete = complete ||
+					(!peer.Incomplete && peer.Created == s.ledger.Created && peer.Seen >= s.ledger.Seen)
 			}
 		}
 		allResponded := responded == len(others) && (responded > 0 || len(mgr.opts.Cluster.Store.Servers()) == 1)
-		if s.syncsLeft--; ctx.Err() == nil && (complete || allResponded || s.syncsLeft <= 0) {
+		if s.syncsLeft--; ctx.Err() == nil &&
+			(complete || allResponded || s.syncsLeft <= 0) {
 			s.syncsLeft, s.ledger.Incomplete = 0, false
 		} else {
 			err = errors.New("no other server has said which releases it keeps")

@@ -161,13 +161,18 @@ func findUnlisted(b *bundleReader, rules []folderRule, builds []build, scripts [
 		case strings.Contains(file, "node_modules/") || inBuild || isCovered(rules, file):
 		case path.Base(file) == "index.js" || path.Base(file) == "index.mjs":
 			scripts = append(scripts, file)
-		case (ext == ".js" || ext == ".css") && !privateFolder.MatchString(file) && rateHash(file) == likelyHash:
+		case (ext == ".js" || ext == ".css") &&
+			!privateFolder.MatchString(file) &&
+			rateHash(file) == likelyHash:
 			hashed[path.Dir(file)] = true
 		}
 	}
 	found, dirs := make(map[string]string), slices.Sorted(maps.Keys(hashed))
 	for _, dir := range dirs {
-		if len(found) < maxReported && dir != "." && !containsAny(dir, scripts) && !containsAny(dir, dirs) {
+		if len(found) < maxReported &&
+			dir != "." &&
+			!containsAny(dir, scripts) &&
+			!containsAny(dir, dirs) {
 			found["/"+webRoot.ReplaceAllString(dir, "")] = dir
 		}
 	}

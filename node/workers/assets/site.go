@@ -73,7 +73,7 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 			}
 		}
 		t.addRelease(r, l)
-		kept, loads[releaseKey(r)], loading = append(kept, r), l, loading || l.manifest == nil && !l.failed
+		kept, loads[releaseKey(r)], loading = append(kept, r), l, loading || (l.manifest == nil && !l.failed)
 	}
 	for key, l := range s.loads {
 		if loads[key] == nil && l.cancel != nil {
@@ -81,7 +81,7 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 		}
 	}
 	s.ledger.Releases, s.loads, s.hadManyReleases = kept, loads, s.hadManyReleases || len(kept) > 1
-	t.pending = t.pending || loading && s.needsManifests()
+	t.pending = t.pending || (loading && s.needsManifests())
 	return t, dropped
 }
 
@@ -106,7 +106,8 @@ func (b *releaseBudget) tryAdd(m *manifest) bool {
 	if b.releases++; m != nil && m.trimmed {
 		b.files, b.bytes = b.files+len(m.files), b.bytes+m.countBytes()
 	}
-	return b.releases == 1 || b.releases <= maxOldReleases && b.files <= maxOldFiles && b.bytes <= maxOldBytes
+	return b.releases == 1 ||
+		(b.releases <= maxOldReleases && b.files <= maxOldFiles && b.bytes <= maxOldBytes)
 }
 
 func (t *table) addRelease(r api.AssetRelease, l *loadState) {
@@ -126,7 +127,8 @@ func (t *table) addRelease(r api.AssetRelease, l *loadState) {
 func (s *site) loadStateOf(r api.AssetRelease) *loadState {
 	key := releaseKey(r)
 	l := s.loads[key]
-	if l != nil && (!isServing(r) || l.manifest == nil || !l.manifest.trimmed) {
+	if l != nil &&
+		(!isServing(r) || l.manifest == nil || !l.manifest.trimmed) {
 		return l
 	}
 	if l != nil && l.cancel != nil {

@@ -35,7 +35,8 @@ type table struct {
 
 // isIdle reports whether all requests can go straight to the app.
 func (t *table) isIdle() bool {
-	return t == nil || len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending
+	return t == nil ||
+		(len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending)
 }
 
 // shouldServe reports whether path is a known asset that some serving release lacks. final is false if the next table may differ.
@@ -48,8 +49,11 @@ func (t *table) shouldServe(path string) (has, final bool) {
 	}
 	// A serving release that is not loaded may have different content under an unhashed name.
 	if holders > 0 {
-		has = holders < len(t.serving) || t.unloaded > 0 && isHashed(path)
-		return has, has || t.unloaded == 0 || !t.pending || !isWorthWaiting(path)
+		has = holders < len(t.serving) || (t.unloaded > 0 && isHashed(path))
+		return has, has ||
+			t.unloaded == 0 ||
+			!t.pending ||
+			!isWorthWaiting(path)
 	}
 	// Old files must not shadow opaque paths: symlinks and persistent data, which manifests do not list.
 	inPrevious := slices.ContainsFunc(t.previous, func(m *manifest) bool { return m.findFile(path) != nil }) &&
@@ -122,7 +126,10 @@ func (mgr *Manager) MayServe(app, folder string, path []byte) bool {
 	}
 	decoded, err := url.PathUnescape(string(path))
 	has, final := t.shouldServeMissing(folder, decoded)
-	return err == nil && (has || !final || isBehind && isWorthWaiting(decoded))
+	return err == nil &&
+		(has ||
+			!final ||
+			(isBehind && isWorthWaiting(decoded)))
 }
 
 // Find reports whether to serve path as an asset. It fetches the file's chunks first, so that on failure the app can take the request.

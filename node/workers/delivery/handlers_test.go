@@ -68,11 +68,14 @@ func testOnlyWhatIsToRunIsUnpacked(t *testing.T) {
 		d.syncDownloads(t.Context(), &spec.Cluster{Index: 1, Apps: spec.NewApps(map[string]spec.App{"shop": app})}, &work)
 		work.Wait()
 		located, ok := d.ResolveApp(app)
-		if ok != runs || pathExists(located.Dir+"/app.js") != runs || (len(d.Arrived()) > 0) != runs || len(d.downloads) != tt.downloads {
+		if ok != runs ||
+			pathExists(located.Dir+"/app.js") != runs ||
+			(len(d.Arrived()) > 0) != runs ||
+			len(d.downloads) != tt.downloads {
 			t.Errorf("%+v: prepared %v in %s, %d parcels", tt, ok, located.Dir, len(d.downloads))
 		}
-		if s := d.State(app); (s != nil) != runs || runs &&
-			(!s.Ready || s.Folder != d.Data.ReleaseDir(app) || s.Shared != d.Data.SharedDir(app)) {
+		if s := d.State(app); (s != nil) != runs || (runs &&
+			(!s.Ready || s.Folder != d.Data.ReleaseDir(app) || s.Shared != d.Data.SharedDir(app))) {
 			t.Errorf("%+v: got state %+v", tt, s)
 		}
 		_, release, held := d.Data.HoldRelease(app)

@@ -16,7 +16,10 @@ func TestJournal(t *testing.T) {
 	f := b.Follow(Query{Stream: StreamAccess})
 	defer f.Close()
 	j.Write([]byte("first"))
-	if lines, err := f.Next(t.Context()); err != nil || len(lines) != 1 || lines[0].Text != "first" || lines[0].Stream != StreamAccess {
+	if lines, err := f.Next(t.Context()); err != nil ||
+		len(lines) != 1 ||
+		lines[0].Text != "first" ||
+		lines[0].Stream != StreamAccess {
 		t.Errorf("%+v %v", lines, err)
 	}
 	long := strings.Repeat("x", 1000)

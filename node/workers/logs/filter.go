@@ -76,7 +76,7 @@ func isByteComparable(r rune, foldCase bool) bool {
 
 func pickMoreSelective(a, b [][]byte) [][]byte {
 	byLength := func(x, y []byte) int { return len(x) - len(y) }
-	if a == nil || b != nil && len(slices.MinFunc(b, byLength)) > len(slices.MinFunc(a, byLength)) {
+	if a == nil || (b != nil && len(slices.MinFunc(b, byLength)) > len(slices.MinFunc(a, byLength))) {
 		return b
 	}
 	return a
@@ -97,7 +97,7 @@ func (f *filter) mayMatch(text []byte) bool {
 	if f.words == nil {
 		return true
 	}
-	return f.hasWord(text) || f.stripColours(text) && f.hasWord(f.plainBuf)
+	return f.hasWord(text) || (f.stripColours(text) && f.hasWord(f.plainBuf))
 }
 
 // stripColours copies text to f.plainBuf without its colour codes. If there are none, it does nothing and returns false.
@@ -151,7 +151,7 @@ func (f *filter) appendMatches(dst, block []byte) []byte {
 			continue
 		}
 		_, text := cutTime(bytes.TrimSuffix(line, []byte("\n")))
-		if f.pattern.Match(text) || f.stripColours(text) && f.pattern.Match(f.plainBuf) {
+		if f.pattern.Match(text) || (f.stripColours(text) && f.pattern.Match(f.plainBuf)) {
 			dst = append(dst, line...)
 		}
 	}

@@ -62,7 +62,7 @@ func (all Index) ResolveAlias(text string) string {
 			ltsMajors = slices.Compact(append(ltsMajors, major))
 		}
 		aliases := []string{versions.CurrentLTS, "lts/" + strings.ToLower(codename), "lts/-" + strconv.Itoa(len(ltsMajors)-1)}
-		if text == versions.Newest || isLTS && slices.Contains(aliases, text) {
+		if text == versions.Newest || (isLTS && slices.Contains(aliases, text)) {
 			return major
 		}
 	}

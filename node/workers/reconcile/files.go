@@ -42,7 +42,10 @@ func expectsCommonFiles(project string, apps iter.Seq2[string, spec.App]) bool {
 		if app.Bundle.Project != project || !app.Placement.IsSingle() {
 			continue
 		}
-		if app.Placement.Pinned || app.Web.IsSite() || len(app.Addresses()) > 0 || len(app.Scaling().Clues) > 0 {
+		if app.Placement.Pinned ||
+			app.Web.IsSite() ||
+			len(app.Addresses()) > 0 ||
+			len(app.Scaling().Clues) > 0 {
 			return true
 		}
 		if !app.LooksLikeStep() {
@@ -53,6 +56,6 @@ func expectsCommonFiles(project string, apps iter.Seq2[string, spec.App]) bool {
 }
 
 func mayShareFiles(app, other spec.App, staysTogether bool) bool {
-	return staysTogether && (app.FollowsData() || other.FollowsData()) ||
-		app.Placement.Pinned && slices.ContainsFunc(other.Bundle.SharedPaths, app.Bundle.Overlaps)
+	return (staysTogether && (app.FollowsData() || other.FollowsData())) ||
+		(app.Placement.Pinned && slices.ContainsFunc(other.Bundle.SharedPaths, app.Bundle.Overlaps))
 }

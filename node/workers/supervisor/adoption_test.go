@@ -56,7 +56,10 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	s.want("record", *p.loadRecord(), r)
 	group := p.process.(*process.Group)
 	s.want("client ports", r.clientPorts(), "[80]")
-	s.want("flags", group.WasReaped && group.WasStopped && p.startup.askedForPort.Load() && isClosed(p.startup.up), true)
+	s.want("flags", group.WasReaped &&
+		group.WasStopped &&
+		p.startup.askedForPort.Load() &&
+		isClosed(p.startup.up), true)
 	s.want("time to listen", s.sup.startTimes.longest["a"], "1m0s")
 	s.want("uncaught apps", s.sup.Uncaught()["a"], *spec.Uncaught)
 	sl.perform(sl.adoptProcesses())
@@ -96,7 +99,10 @@ func TestEmbeddedWorkerServesAndIsReplacedAfterAFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := b.until("restart", func(st Status) bool { return st.State == StateReady && st.Worker != first.Worker })
-	if second.Restarts != 1 || !second.Runs() || !b.r.has("unroute "+first.Worker) || !b.r.has("ended "+first.Worker) {
+	if second.Restarts != 1 ||
+		!second.Runs() ||
+		!b.r.has("unroute "+first.Worker) ||
+		!b.r.has("ended "+first.Worker) {
 		t.Errorf("got status %+v and router %v, want one restart after the first worker has ended", second, b.r.said())
 	}
 	c, err := net.Dial("tcp", b.r.worker(second.Worker).Addr)

@@ -15,13 +15,17 @@ func (p *workerProcess) shouldStayStopped() bool {
 
 // hasCompleted reports whether the worker finished its work: it exited with a declared stop code, or with 0 and is not a server.
 func (p *workerProcess) hasCompleted() bool {
-	return p.spec.isStopCode(p.exit.Code()) || p.exit.Code() == 0 && !p.spec.mustServe() && !p.startup.askedForPort.Load()
+	return p.spec.isStopCode(p.exit.Code()) ||
+		(p.exit.Code() == 0 && !p.spec.mustServe() && !p.startup.askedForPort.Load())
 }
 
 // hasCrashed is false for a worker that the supervisor or an operator has ended.
 func (p *workerProcess) hasCrashed() bool {
 	wasStopped := slices.Contains([]string{"SIGKILL", "SIGTERM", "SIGINT", "SIGHUP"}, p.exit.SignalName()) && !p.exit.OutOfMemory
-	return p.loadRecord().Ready && p.retired == nil && !p.hasCompleted() && !wasStopped
+	return p.loadRecord().Ready &&
+		p.retired == nil &&
+		!p.hasCompleted() &&
+		!wasStopped
 }
 
 func (s Spec) isStopCode(code int) bool {
@@ -36,7 +40,10 @@ func explainExit(p *workerProcess, exit process.Exit) process.Exit {
 	exit.OutOfMemory = !exit.WasKilled && exit.Status.Signal() == unix.SIGKILL && p.sup.oom.HasKilled(p.sup.groups, p.number)
 	if why := p.startup.lastCheckFailure(); p.loadRecord().TimedOut {
 		exit.Err = fmt.Errorf("it took longer than its timeout of %s", p.spec.Restart.Timeout)
-	} else if p.output == nil && exit.WasKilled && why != "" && !p.loadRecord().Retiring { // no log to record it in
+	} else if p.output == nil &&
+		exit.WasKilled &&
+		why != "" &&
+		!p.loadRecord().Retiring { // no log to record it in
 		exit.Err = fmt.Errorf("its health check does not pass (%s)", why)
 	}
 	return exit
@@ -55,7 +62,9 @@ func describeExit(p *workerProcess) Exit {
 		e.Reason, e.Cause.Replaced = e.Reason+", asked to stop: "+p.retired.reason, p.retired.reason
 	case p.retired != nil:
 		e.Reason += ", asked to stop"
-	case !p.loadRecord().Ready && !p.hasCompleted() && (p.spec.mustServe() || !p.shouldStayStopped()): // jobs need not become ready
+	case !p.loadRecord().Ready &&
+		!p.hasCompleted() &&
+		(p.spec.mustServe() || !p.shouldStayStopped()): // jobs need not become ready
 		e.Reason += " before it was ready"
 	}
 	if e.Started, e.Cause.Finished = p.started, p.retired == nil && p.hasCompleted(); p.retired != nil || e.Cause.Finished {

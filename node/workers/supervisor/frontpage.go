@@ -39,7 +39,8 @@ type formerPage struct {
 }
 
 func (t Trial) appliesAfter(former *workerProcess) bool {
-	return t.URL != "" && (!t.IfHTTP || former.Channel != nil && former.Channel.Facts().SpeaksHTTP)
+	return t.URL != "" &&
+		(!t.IfHTTP || (former.Channel != nil && former.Channel.Facts().SpeaksHTTP))
 }
 
 // recordFormerPage asks a worker that must stop before the next release starts. Afterwards there is nothing to compare that with.
@@ -95,7 +96,7 @@ func (p healthCheck) awaitFrontPage(dead <-chan struct{}) api.TrialFault {
 		}
 		problem := "its front page " + fault.String() + ", while that of the previous release works; to release it all the same: -no-trial"
 		p.startup.pageFailure.Store(&problem)
-		if attempt >= pageAttempts && fault.Status != http.StatusServiceUnavailable || time.Now().After(giveUpAt) {
+		if (attempt >= pageAttempts && fault.Status != http.StatusServiceUnavailable) || time.Now().After(giveUpAt) {
 			return fault
 		}
 		outlive(pagePause, dead, func() {})

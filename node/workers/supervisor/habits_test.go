@@ -42,7 +42,11 @@ func TestVariablesThatProgramsKnow(t *testing.T) {
 		}
 	}
 	got := env(Spec{Account: Account{FilterEnv: []string{"*SECRET*", "AWS*", "ONE"}}}, 0, "MY_SECRET_KEY=1", "SECRET=1", "AWS_KEY=1", "X_AWS=1", "ONE=1", "ONES=1")
-	if all := strings.Join(got, " "); strings.Contains(all, "SECRET") || strings.Contains(all, "AWS_KEY") || strings.Contains(all, "ONE=") || !strings.Contains(all, "X_AWS=1") || !strings.Contains(all, "ONES=1") {
+	if all := strings.Join(got, " "); strings.Contains(all, "SECRET") ||
+		strings.Contains(all, "AWS_KEY") ||
+		strings.Contains(all, "ONE=") ||
+		!strings.Contains(all, "X_AWS=1") ||
+		!strings.Contains(all, "ONES=1") {
 		t.Errorf("filtered: %s", all)
 	}
 }

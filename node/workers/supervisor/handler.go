@@ -59,7 +59,10 @@ func (h ipcHandler) NoteServerEnded() {
 	const launcherExitTime = 500 * time.Millisecond
 	p := h.worker
 	time.AfterFunc(launcherExitTime, func() {
-		if p.sup.o.OnCrash != nil && !isClosed(p.exited) && !isClosed(p.sup.frozen) && !p.loadRecord().Retiring {
+		if p.sup.o.OnCrash != nil &&
+			!isClosed(p.exited) &&
+			!isClosed(p.sup.frozen) &&
+			!p.loadRecord().Retiring {
 			p.sup.o.OnCrash(Exit{Worker: p.Worker, Reason: "lost the process that listens"})
 		}
 	})

@@ -99,7 +99,9 @@ func (h *heartbeatChecker) checkWorkers() {
 			quiet[p] = left <= 0
 			silence[p], shortest[p.App] = waited, min(waited, cmp.Or(shortest[p.App], waited))
 			p.routing.overdue.Store(quiet[p])
-			if waited > 0 && left > 0 && (nextCheck == 0 || left < nextCheck) {
+			if waited > 0 &&
+				left > 0 &&
+				(nextCheck == 0 || left < nextCheck) {
 				nextCheck = left
 			}
 		}

@@ -64,7 +64,11 @@ func (s *Supervisor) AllowZero(app string, isAllowed bool) {
 		return
 	}
 	p := first.serving.Load()
-	if p == nil || p.spec.Restart.Off || isAllowed == (p.loadRecord().InstanceOffset == 0) || s.closed || !p.mayReadNumber() {
+	if p == nil ||
+		p.spec.Restart.Off ||
+		isAllowed == (p.loadRecord().InstanceOffset == 0) ||
+		s.closed ||
+		!p.mayReadNumber() {
 		return
 	}
 	if first.renumberedID != p.ID || time.Since(first.renumberedAt) >= renumberInterval {

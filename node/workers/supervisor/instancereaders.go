@@ -79,7 +79,10 @@ func mentionsNumber(spec Spec, isCancelled func() bool) bool {
 func listScriptFolders(command []string, own string) (folders []string) {
 	for _, arg := range command[1:] {
 		info, err := os.Stat(arg)
-		if filepath.IsAbs(arg) && err == nil && info.Mode().IsRegular() && !strings.HasPrefix(arg, own+"/") {
+		if filepath.IsAbs(arg) &&
+			err == nil &&
+			info.Mode().IsRegular() &&
+			!strings.HasPrefix(arg, own+"/") {
 			folders = append(folders, filepath.Dir(arg))
 		}
 	}

@@ -20,7 +20,11 @@ func isServer(p *workerProcess) bool {
 func (s *Supervisor) reportSkippedRuns(app string, due time.Time) {
 	for _, sl := range s.listSlots(app) {
 		p := cmp.Or(sl.serving.Load(), sl.latest.Load())
-		if p != nil && !isClosed(p.done) && p.started.Before(due) && mayFinish(p) && s.o.OnSkip != nil {
+		if p != nil &&
+			!isClosed(p.done) &&
+			p.started.Before(due) &&
+			mayFinish(p) &&
+			s.o.OnSkip != nil {
 			s.o.OnSkip(p.Worker, p.started)
 		}
 	}

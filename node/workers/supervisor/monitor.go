@@ -143,7 +143,9 @@ func checkHealth(p *workerProcess, workers []*workerProcess, now time.Time) poli
 // checkHang detects a blocked event loop. Time before the worker listened does not count, because no client was waiting. A worker that has
 // never listened is checked only if the user set the limit (Strict). o.tie returns how long clients wait for a blocked worker.
 func checkHang(p *workerProcess) policy.Verdict {
-	if p.Channel == nil || p.spec.Health.Hang < 0 || !p.hasListened() && !p.spec.Health.Strict {
+	if p.Channel == nil ||
+		p.spec.Health.Hang < 0 ||
+		(!p.hasListened() && !p.spec.Health.Strict) {
 		return policy.Verdict{}
 	}
 	silence := p.shortenSilence(p.Channel.Silent())
@@ -183,7 +185,8 @@ func routeByVerdict(p *workerProcess, v policy.Verdict) {
 	default:
 		p.sup.log.Info("worker is well again, and gets connections", "worker", p.ID)
 	}
-	if prev := p.routing.unfitReason.Swap(&v.Unfit); prev == nil && v.Unfit != "" || prev != nil && *prev != v.Unfit {
+	if prev := p.routing.unfitReason.Swap(&v.Unfit); (prev == nil && v.Unfit != "") ||
+		(prev != nil && *prev != v.Unfit) {
 		p.sup.poke()
 	}
 }

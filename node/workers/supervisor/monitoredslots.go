@@ -36,8 +36,12 @@ func (m *monitoredSlots) list() []*slot {
 
 // needsMonitor reports whether a worker has its own process, or a check or trigger that can cause its replacement.
 func (s *Spec) needsMonitor() bool {
-	return s.Account.Embedded == nil || s.Health.Path != "" || s.Health.GRPC || s.Health.TCP ||
-		s.Restart.Cron != "" || len(s.Restart.Watch) > 0
+	return s.Account.Embedded == nil ||
+		s.Health.Path != "" ||
+		s.Health.GRPC ||
+		s.Health.TCP ||
+		s.Restart.Cron != "" ||
+		len(s.Restart.Watch) > 0
 }
 
 // setSpec stores the spec of the slot's worker in s.runs. A monitored slot stays monitored, because an older worker may still be running.

@@ -68,7 +68,8 @@ func (m *monitor) restoreRecord(records []keeper.Kept) {
 // watchFiles syncs the file watches with running. An app whose workers are all down stays watched: the next change may fix it.
 func (m *monitor) watchFiles(running map[string]*Spec) {
 	for app, w := range m.watches {
-		if spec := running[app]; spec != w.spec && (spec == nil || w.files == nil || !isSameWatch(spec, w.spec)) {
+		if spec := running[app]; spec != w.spec &&
+			(spec == nil || w.files == nil || !isSameWatch(spec, w.spec)) {
 			if delete(m.watches, app); w.files != nil {
 				w.files.Close()
 			}

@@ -47,7 +47,10 @@ func TestSuccessorLeavesWhatHasRun(t *testing.T) {
 	b.sup.Start(0, job, StartFirst)
 	done := func() bool {
 		all := b.sup.Status()
-		return len(all) == 2 && all[0].Done && countLines(t, nightly) > 1 && all[1].Restarts == 0
+		return len(all) == 2 &&
+			all[0].Done &&
+			countLines(t, nightly) > 1 &&
+			all[1].Restarts == 0
 	}
 	b.eventually("both have run", done)
 	b.succeed(func() {})

@@ -39,7 +39,8 @@ func (p *workerProcess) removeFromRouting() bool {
 	defer p.routing.mu.Unlock()
 	wasAdded := p.routing.routed || p.routing.suspended
 	// Unroute a stopping worker even if it was never added: the call also protects shared Unix socket files, which it may delete.
-	if p.routing.routed || !wasAdded && !p.routing.removed && p.loadRecord().Retiring {
+	if p.routing.routed ||
+		(!wasAdded && !p.routing.removed && p.loadRecord().Retiring) {
 		p.routing.router.Unroute(p.Worker)
 	}
 	p.routing.routed, p.routing.suspended, p.routing.removed = false, false, true
@@ -71,7 +72,10 @@ func (p *workerProcess) setPaused(paused bool) {
 
 // syncRouter routes or suspends the worker according to its flags. The caller must hold p.routing.mu.
 func (p *workerProcess) syncRouter() {
-	suspend := p.routing.unhealthy || p.routing.quiet || p.routing.standby || p.routing.paused
+	suspend := p.routing.unhealthy ||
+		p.routing.quiet ||
+		p.routing.standby ||
+		p.routing.paused
 	switch {
 	case p.routing.removed:
 	case suspend && p.routing.routed:

@@ -34,7 +34,10 @@ func FindToolFolders(root, dir string) []string {
 func findTool(name string, folders []string) string {
 	for _, folder := range folders {
 		path := filepath.Join(folder, name)
-		if info, err := os.Stat(path); err == nil && info.Mode()&0o111 != 0 && !strings.Contains(name, "/") && name != Self {
+		if info, err := os.Stat(path); err == nil &&
+			info.Mode()&0o111 != 0 &&
+			!strings.Contains(name, "/") &&
+			name != Self {
 			return path
 		}
 	}

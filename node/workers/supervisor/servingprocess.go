@@ -44,8 +44,8 @@ func (p *workerProcess) findServingPID() int {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	age := time.Since(cache.searched)
-	isDue := age > settledSearchEvery || age > youngSearchEvery && cache.searched.Sub(p.started) < youngWorkerAge
-	if isDue || cache.pid != p.PID && procfs.Ending(cache.pid) {
+	isDue := age > settledSearchEvery || (age > youngSearchEvery && cache.searched.Sub(p.started) < youngWorkerAge)
+	if isDue || (cache.pid != p.PID && procfs.Ending(cache.pid)) {
 		cache.pid = p.searchProcesses()
 		cache.searched = time.Now()
 	}

@@ -22,7 +22,7 @@ type startCommand struct {
 
 func (c startCommand) applyTo(t *transition) {
 	t.postponed = nil
-	if t.phase == phaseStopping || t.phase != phaseNew && c.spec.Release == t.wantedRelease() {
+	if t.phase == phaseStopping || (t.phase != phaseNew && c.spec.Release == t.wantedRelease()) {
 		return // the planner (package reconcile) acted on a stale status
 	}
 	if t.phase == phaseReplacing {

@@ -74,7 +74,10 @@ func TestStatusOfAJob(t *testing.T) {
 	s.send(startCommand{spec: simSpec(3, asScheduled)})
 	s.expectStatus("", "stopped w3 of 3, restarts 1, done, ran, finished 1, asleep, again on schedule (@daily), error died")
 	s.send(reviveCommand{since: s.now}, readyEvent{"w4"})
-	if st := s.status; st.Done || st.Asleep || !st.Unproven || st.Error != "" {
+	if st := s.status; st.Done ||
+		st.Asleep ||
+		!st.Unproven ||
+		st.Error != "" {
 		t.Errorf("got %q, want a worker that is awake and unproven", summarize(st))
 	}
 }

@@ -65,7 +65,7 @@ func (s *slotSim) perform(action slotAction) slotEvent {
 	s.t.Helper()
 	record := func(verb, id string, stops bool) {
 		stopped, ok := s.live[id]
-		if !ok || stopped && verb == "route" {
+		if !ok || (stopped && verb == "route") {
 			s.t.Fatalf("%s %q, which is gone or stopping; before: %v", verb, id, s.log)
 		}
 		s.live[id], s.log = stopped || stops, append(s.log, verb+" "+id)

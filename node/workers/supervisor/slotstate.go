@@ -98,7 +98,8 @@ func (s *slotState) isEmpty() bool { return s.phase == phaseBackoff || s.phase =
 
 // restartsOnExit reports whether the cause of a worker's exit decides what is started next.
 func (s *slotState) restartsOnExit(id string) bool {
-	return s.successor.hasID(id) || s.main.hasID(id) && (s.phase == phaseStarting || s.phase == phaseRunning)
+	return s.successor.hasID(id) ||
+		(s.main.hasID(id) && (s.phase == phaseStarting || s.phase == phaseRunning))
 }
 
 func (s *slotState) findWorker(id string) *workerState {

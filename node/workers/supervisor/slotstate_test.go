@@ -19,7 +19,11 @@ func TestSuccessorGetsClientsAfterTheWatchTime(t *testing.T) {
 	s.expect(phaseRunning, "route w2, drain w1")
 	s.send(drainedEvent{"w1"}, crash("w1"))
 	s.expect(phaseRunning, "")
-	if st := s.status; st.State != StateReady || st.Release != 2 || st.Worker != "w2" || st.Unproven || st.Replacing != 0 {
+	if st := s.status; st.State != StateReady ||
+		st.Release != 2 ||
+		st.Worker != "w2" ||
+		st.Unproven ||
+		st.Replacing != 0 {
 		t.Errorf("status %+v", st)
 	}
 }
@@ -42,7 +46,10 @@ func TestOldWorkerStaysIfItsSuccessorFails(t *testing.T) {
 			s.send(crash("w2"))
 			s.expect(phaseRunning, "spawn w2 of 2"+c.actions)
 			st := s.status
-			if st.Refused != 2 || st.Worker != "w1" || st.RetryAt != s.now.Add(time.Second) || !strings.HasSuffix(st.Error, c.error) {
+			if st.Refused != 2 ||
+				st.Worker != "w1" ||
+				st.RetryAt != s.now.Add(time.Second) ||
+				!strings.HasSuffix(st.Error, c.error) {
 				t.Errorf("status %+v", st)
 			}
 		})
@@ -136,7 +143,11 @@ func TestSlotGivesUpAfterTooManyFailedStarts(t *testing.T) {
 		}
 	}
 	want := "exited with code 1 before it was ready; given up after 16 failed starts in a row"
-	if st := s.status; s.spawned != 16 || st.State != StateFailed || st.Error != want || len(st.Tail) != 1 || !s.nextDeadline().IsZero() {
+	if st := s.status; s.spawned != 16 ||
+		st.State != StateFailed ||
+		st.Error != want ||
+		len(st.Tail) != 1 ||
+		!s.nextDeadline().IsZero() {
 		t.Errorf("%d starts, deadline %s, status %+v", s.spawned, s.nextDeadline(), st)
 	}
 }
@@ -253,7 +264,10 @@ func (s *slotSim) findViolation(before slotState) string {
 		}
 	}
 	for _, w := range []workerState{s.main, s.successor} {
-		if w.phase == workerStarting && !s.live[w.id] && w.deadline.IsZero() && !s.unroutable[w.id] {
+		if w.phase == workerStarting &&
+			!s.live[w.id] &&
+			w.deadline.IsZero() &&
+			!s.unroutable[w.id] {
 			return w.id + " starts without a deadline"
 		}
 	}
@@ -267,7 +281,8 @@ func (s *slotSim) findViolation(before slotState) string {
 		return "the successor does not fit the phase"
 	case (s.pending != nil) != in(phaseRestarting, phaseFinishing), s.restartAt.IsZero() == in(phaseBackoff):
 		return "the next start does not fit the phase"
-	case in(phaseRunning, phaseReplacing) && (s.main.phase != workerServing || s.live[s.main.id] || s.status.State != StateReady):
+	case in(phaseRunning, phaseReplacing) &&
+		(s.main.phase != workerServing || s.live[s.main.id] || s.status.State != StateReady):
 		return "no worker serves"
 	case in(phaseRestarting) && !s.live[s.main.id]:
 		return "it waits for a worker that was not told to stop"

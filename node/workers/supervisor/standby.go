@@ -141,7 +141,7 @@ func (w standbyWatcher) run(dead <-chan struct{}) {
 			w.slot.log.Warn("worker keeps serving while no other instance does", "reason", state.Doubt)
 		}
 		w.setStandby(state.Standby)
-		if state.Standby == "" || time.Since(start) >= standbyGrace && !w.isPredecessorServing() {
+		if state.Standby == "" || (time.Since(start) >= standbyGrace && !w.isPredecessorServing()) {
 			markDecided()
 		}
 	}
@@ -162,7 +162,10 @@ func (w standbyWatcher) run(dead <-chan struct{}) {
 // reportFailover calls OnStandby for changes not caused by the worker's start or stop. It must run before saveState.
 func (w standbyWatcher) reportFailover(state serves.State) {
 	saved, report := w.worker.loadRecord(), w.worker.sup.o.Service.OnStandby
-	if report != nil && saved.Ready && !saved.Retiring && (saved.Serving == nil) == (state.Standby == "") {
+	if report != nil &&
+		saved.Ready &&
+		!saved.Retiring &&
+		(saved.Serving == nil) == (state.Standby == "") {
 		report(w.worker.Worker, state.Standby)
 	}
 }
@@ -172,7 +175,7 @@ func (w standbyWatcher) saveState(state serves.State) {
 	if state.Standby == "" {
 		serving = &serves.State{Epoch: state.Epoch}
 	}
-	if saved := w.worker.loadRecord().Serving; (saved == nil) != (serving == nil) || saved != nil && *saved != *serving {
+	if saved := w.worker.loadRecord().Serving; (saved == nil) != (serving == nil) || (saved != nil && *saved != *serving) {
 		w.worker.updateRecord(func(r *workerRecord) { r.Serving = serving })
 	}
 }
@@ -214,7 +217,10 @@ func (w standbyWatcher) buildOptions() serves.Options {
 // health check: a rare health check must not delay a failover.
 func servesInterval(h Health) time.Duration {
 	const normal, healthDefault = time.Second, 2 * time.Second
-	if h.Interval > healthDefault && h.Path == "" && !h.TCP && !h.GRPC {
+	if h.Interval > healthDefault &&
+		h.Path == "" &&
+		!h.TCP &&
+		!h.GRPC {
 		return h.Interval
 	}
 	if h.Service.Database != "" { // one query on an open connection costs far less than a command

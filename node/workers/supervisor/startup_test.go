@@ -36,7 +36,10 @@ func TestSlowFirstStart(t *testing.T) {
 				t.Errorf("status %+v", st)
 			}
 			send(t, st.PID, syscall.SIGUSR2)
-			if now := b.ready(1); now.PID != st.PID || now.Late || now.Error != "" || now.Restarts != 0 {
+			if now := b.ready(1); now.PID != st.PID ||
+				now.Late ||
+				now.Error != "" ||
+				now.Restarts != 0 {
 				t.Errorf("status %+v", now)
 			}
 		})
@@ -77,7 +80,8 @@ func TestWorkersThatNeverListenAreReplaced(t *testing.T) {
 	bothReady := func(release uint64) func() bool {
 		return func() bool {
 			st := b.sup.Status()
-			return len(st) == 2 && !slices.ContainsFunc(st, func(s Status) bool { return s.State != StateReady || s.Release != release || s.Refused != 0 })
+			return len(st) == 2 &&
+				!slices.ContainsFunc(st, func(s Status) bool { return s.State != StateReady || s.Release != release || s.Refused != 0 })
 		}
 	}
 	b.eventually("both ready", bothReady(1))

@@ -22,16 +22,18 @@ func (h ipcHandler) NoteUnsupported(call nodeipc.Unsupported) nodeipc.ListenVerd
 	p.updateRecord(func(r *workerRecord) { r.Lacks = call.Lacks[:min(len(call.Lacks), maxLacksLength)] })
 	addr := parseListenAddr(call)
 	// A job must not run twice. If the preload serves the worker, the report is from a helper with another Node.js.
-	if !addr.IsValid() || p.spec.Restart.Off || p.startup.askedForPort.Load() && p.Channel.Preloaded() {
+	if !addr.IsValid() ||
+		p.spec.Restart.Off ||
+		(p.startup.askedForPort.Load() && p.Channel.Preloaded()) {
 		return nodeipc.ListenAsAsked
 	}
 	configured, isPublic := cmp.Or(p.spec.Port, call.PortVariable), !addr.Addr().IsLoopback()
-	if call.Port == configured || configured == 0 && isPublic {
+	if call.Port == configured || (configured == 0 && isPublic) {
 		p.restartInModePort(call)
 		return nodeipc.ListenLater
 	}
 	earlier := p.startup.mainListen.Load()
-	if earlier == nil || isPublic && parseListenAddr(*earlier).Addr().IsLoopback() {
+	if earlier == nil || (isPublic && parseListenAddr(*earlier).Addr().IsLoopback()) {
 		p.startup.mainListen.Store(&call)
 	}
 	if earlier == nil {

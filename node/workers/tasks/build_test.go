@@ -158,7 +158,10 @@ func TestCommandRunsLikeAWorker(t *testing.T) {
 		var out, errs bytes.Buffer
 		code, err := p.run(t.Context(), api.Stdio{In: strings.NewReader("in\n"), Out: &out, Err: &errs})
 		want := "in b open " + app.Dir + " " + app.Dir + "/node_modules/.bin\n"
-		if err != nil || code != wantCode || out.String() != want || errs.String() != "e\n" {
+		if err != nil ||
+			code != wantCode ||
+			out.String() != want ||
+			errs.String() != "e\n" {
 			t.Errorf("got %d, %v, %q, %q; want %d, %q", code, err, &out, &errs, wantCode, want)
 		}
 	}

@@ -119,7 +119,10 @@ func (r *Runner) makeOffer(ctx context.Context, _ api.Request, in api.BuildReque
 	view := r.opts.Cluster
 	self := view.Members()[view.Node]
 	// A temporary server would take the last result with it. The app's rules count, because a build may need what only its servers reach.
-	offer.Available = !r.opts.NoWorkers && !view.IsTemporary() && !view.State().IsDrained(view.Node) && delivery.HasRoom(r.opts.Folder) &&
+	offer.Available = !r.opts.NoWorkers &&
+		!view.IsTemporary() &&
+		!view.State().IsDrained(view.Node) &&
+		delivery.HasRoom(r.opts.Folder) &&
 		spec.Server{Name: view.Node, Zone: self.Zone, Tags: self.Tags}.MayRun(in.App)
 	if in.App.Placement.Total > 0 { // elsewhere, an address like localhost may lead to another database
 		offer.Available = offer.Available && view.State().Apps.Get(in.App.Name).Placed[view.Node] > 0

@@ -43,7 +43,9 @@ func TestNodeChangesItsMajorVersionOnlyWhenAsked(t *testing.T) {
 		facts := nodeFacts{NodeQuery: api.NodeQuery{Ranges: strings.Fields(tt.asks), ModulesFor: tt.modules}, system: "v20.1.0",
 			kept: tt.kept, resolved: strings.Fields(tt.resolved), isNew: tt.isNew}
 		got := facts.choose(index, map[bool]error{true: io.EOF}[tt.offline])
-		if got.Version != tt.want || !strings.Contains(got.Note, tt.note) || tt.note == "" && got.Note != "" {
+		if got.Version != tt.want ||
+			!strings.Contains(got.Note, tt.note) ||
+			(tt.note == "" && got.Note != "") {
 			t.Errorf("%+v: got %+v", tt, got)
 		}
 	}
@@ -115,7 +117,10 @@ func TestNodeIsCopiedBetweenBundles(t *testing.T) {
 		if err == nil {
 			_, err = files.UnpackSources(t.Context(), joined.Name, bundle.Target{Dir: dir, Owner: -1, Group: -1, Concurrency: 1})
 		}
-		if err != nil || joined.Files != 3 || string(readInput(dir+"/"+binary)) != program || string(readInput(dir+"/z")) != text {
+		if err != nil ||
+			joined.Files != 3 ||
+			string(readInput(dir+"/"+binary)) != program ||
+			string(readInput(dir+"/z")) != text {
 			t.Fatalf("%s: got %+v, %v", text, joined, err)
 		}
 		deployed = joined.Name.String()

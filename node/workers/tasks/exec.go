@@ -61,8 +61,11 @@ func (r *Runner) chooseServer(ctx context.Context, app spec.App, wanted string) 
 	var names []string
 	for name, status := range r.opts.Gather(ctx, api.Brief()) {
 		m := status.Member
-		if app.Placed[name] > 0 || app.IsDatabase() && m.MayRun(app) ||
-			len(app.Placed) == 0 && !m.NoWorkers && !r.opts.Cluster.State().IsDrained(name) && m.MayRun(app) {
+		if app.Placed[name] > 0 || (app.IsDatabase() && m.MayRun(app)) ||
+			(len(app.Placed) == 0 &&
+				!m.NoWorkers &&
+				!r.opts.Cluster.State().IsDrained(name) &&
+				m.MayRun(app)) {
 			names = append(names, name)
 		}
 	}

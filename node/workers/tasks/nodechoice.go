@@ -45,7 +45,8 @@ func (r *Runner) chooseNode(ctx context.Context, _ api.Request, in api.NodeQuery
 	app := r.opts.Cluster.State().Apps.Get(in.App)
 	root := r.opts.Workers.Files.FetchRoot(ctx, app.Bundle)
 	facts.kept, facts.resolved = root.Built.NodeJS, root.Built.NodeAliases
-	facts.isNew = in.IsNew && app.Name == "" || app.IsFileServer() && (root.BuildOn == "" || root.BuildOn == "here")
+	facts.isNew = (in.IsNew && app.Name == "") ||
+		(app.IsFileServer() && (root.BuildOn == "" || root.BuildOn == "here"))
 	if root.Built.Sources == "" && len(in.Ranges) > 0 && r.opts.Workers.Files.HasFile(ctx, app.Bundle, spec.NodeFolder) {
 		facts.kept = r.askAppForNode(ctx, app.Name)
 	}
@@ -124,7 +125,10 @@ func (f nodeFacts) choose(index nodejs.Index, indexErr error) (choice api.NodeCh
 	}
 	best := cmp.Or(index.FindBest(append(slices.Clip(met), versions.Major(f.ModulesFor))...), index.FindBest(met...))
 	// A project that names the servers' major version needs no download.
-	takesDefault := f.isNew && indexErr == nil && best != "" && (len(met) == 0 || versions.Major(best) != versions.Major(current))
+	takesDefault := f.isNew &&
+		indexErr == nil &&
+		best != "" &&
+		(len(met) == 0 || versions.Major(best) != versions.Major(current))
 	// Security fixes come only for the newest version of each major one.
 	update := index.FindBest(append(slices.Clip(met), versions.Major(f.kept), ">"+f.kept)...)
 	choice.Version = f.kept

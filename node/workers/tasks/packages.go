@@ -168,8 +168,8 @@ func hashInstallInputs(folder string, m pkgManager) (sum string, reusable bool, 
 		fmt.Fprintf(hash, "%q %d %s", file, len(text), text)
 		isInnerPackage := base == manifestName && file != manifestName
 		copiesLocalDeps := base == manifestName && m.name != "npm" && bytes.Contains(text, []byte(`"file:`))
-		if base == "binding.gyp" || copiesLocalDeps || isInnerPackage &&
-			len(installScripts(readManifest(filepath.Join(folder, path.Dir(file))))) > 0 {
+		if base == "binding.gyp" || copiesLocalDeps || (isInnerPackage &&
+			len(installScripts(readManifest(filepath.Join(folder, path.Dir(file))))) > 0) {
 			reusable = false
 		}
 	}

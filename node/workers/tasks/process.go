@@ -118,7 +118,9 @@ func findProgram(name, dir string, env []string) (string, error) {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(dir, path)
 		}
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && (info.Mode()&0o111 != 0 || folder == "") {
+		if info, err := os.Stat(path); err == nil &&
+			info.Mode().IsRegular() &&
+			(info.Mode()&0o111 != 0 || folder == "") {
 			return path, nil
 		}
 	}

@@ -35,7 +35,8 @@ func TestRunWaitsForTheChildrenThatItKills(t *testing.T) {
 		t.Errorf("the child still has %d open files", len(files))
 	}
 	stat := procfs.Stat(pid)
-	if stat.PID != 0 && (stat.State != "Z" && stat.State != "X" || stat.NumThreads > 1) {
+	if stat.PID != 0 &&
+		((stat.State != "Z" && stat.State != "X") || stat.NumThreads > 1) {
 		t.Errorf("the child has not ended: state %s, %d threads", stat.State, stat.NumThreads)
 	}
 }

@@ -95,7 +95,8 @@ func copyOutput(dst io.Writer, src *os.File, exited <-chan struct{}) {
 		if _, writeErr := dst.Write(data[:n]); writeErr != nil {
 			return
 		}
-		if err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || !deadline.IsZero() && !time.Now().Before(deadline)) {
+		if err != nil &&
+			(!errors.Is(err, os.ErrDeadlineExceeded) || (!deadline.IsZero() && !time.Now().Before(deadline))) {
 			return
 		}
 	}

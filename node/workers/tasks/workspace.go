@@ -208,7 +208,7 @@ func removeOldWorkspaces(dataFolder string, state *spec.Cluster, now time.Time) 
 		if statErr != nil || strings.HasPrefix(e.Name(), previewsPrefix) { // those have another lock, and end with their previews
 			continue
 		}
-		if age := now.Sub(info.ModTime()); age > workspaceTTL || age > orphanTTL && !inUse[e.Name()] {
+		if age := now.Sub(info.ModTime()); age > workspaceTTL || (age > orphanTTL && !inUse[e.Name()]) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dataFolder, buildsFolder, e.Name())))
 		}
 	}

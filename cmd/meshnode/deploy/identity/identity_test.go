@@ -72,7 +72,8 @@ func TestWhichProjectAFolderIs(t *testing.T) {
 			names = append(names, id.NameOf(app))
 		}
 		got := strings.TrimSuffix(fmt.Sprint(id.Project, ": ", names, " ", id.Renamed), " map[]")
-		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && got != c.want {
+		if (err != nil && !strings.Contains(err.Error(), c.want)) ||
+			(err == nil && got != c.want) {
 			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
 		}
 	}

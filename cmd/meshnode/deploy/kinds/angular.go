@@ -27,7 +27,8 @@ func detectAngular(d projectDir) (Recipe, error) {
 	_ = json.Unmarshal([]byte(dropComments(project.ReadText(d.dir, "angular.json"))), &workspace) // on error, no project is found
 	for _, name := range append([]string{d.findBuildOption("ng ", "build")}, slices.Sorted(maps.Keys(workspace.Projects))...) {
 		r := d.readAngularBuild(name, workspace.Projects[name].Architect.Build)
-		if r.Script != "" || r.Root != "" && (d.start != "" || !d.hasServer()) {
+		if r.Script != "" ||
+			(r.Root != "" && (d.start != "" || !d.hasServer())) {
 			return r, nil
 		}
 	}

@@ -48,11 +48,17 @@ func (d projectDir) isDevCommand(command string) bool {
 			return slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(verbs, arg) })
 		}
 		switch {
-		case word == "cd" || word == "echo" || word == "serve" || word == "http-server": // the rest names no program
+		case word == "cd" ||
+			word == "echo" ||
+			word == "serve" ||
+			word == "http-server": // the rest names no program
 			return false
 		case scriptFileRE.MatchString(word) && !strings.Contains(word, "node_modules"): // the project's own file
 			return word == "scripts/start.js" && d.HasDep("react-dev-utils") // written by "react-scripts eject"
-		case tool != "node" && len(args) > 0 && devVerbRE.MatchString(args[0]) && (i == 0 || d.HasDep(tool)),
+		case tool != "node" &&
+			len(args) > 0 &&
+			devVerbRE.MatchString(args[0]) &&
+			(i == 0 || d.HasDep(tool)),
 			bundlerRE.MatchString(tool) && hasVerb("dev", "start", "serve", "server", "s"),
 			servesByDefaultRE.MatchString(tool) && !hasVerb("build", "start", "generate", "export", "telemetry", "prepare"),
 			tool == "docusaurus" && hasVerb("start"),

@@ -18,7 +18,8 @@ import (
 
 // usesDefaultStart reports whether the project uses framework, and its start script is absent, a dev server, or one of defaults.
 func (d projectDir) usesDefaultStart(framework string, defaults ...string) bool {
-	return d.HasDep(framework) && (d.start == "" || d.isOnlyDevServer(d.start) || slices.Contains(defaults, d.start))
+	return d.HasDep(framework) &&
+		(d.start == "" || d.isOnlyDevServer(d.start) || slices.Contains(defaults, d.start))
 }
 
 func detectNext(d projectDir) (Recipe, error) {
@@ -124,7 +125,7 @@ func detectNest(d projectDir) (Recipe, error) {
 // newStaticKind returns the kind for a static site generator; it skips projects that contain a server. runs is the text for the manual.
 func newStaticKind(name, tool, runs string, findOutput func(projectDir) Recipe) projectKind {
 	return projectKind{name, "`" + tool + "`", runs, true, func(d projectDir) (Recipe, error) {
-		if !d.usesDefaultStart(tool) || d.start == "" && d.hasServer() {
+		if !d.usesDefaultStart(tool) || (d.start == "" && d.hasServer()) {
 			return Recipe{}, nil
 		}
 		return findOutput(d), nil
@@ -208,7 +209,10 @@ func detectStaticSite(d projectDir) (Recipe, error) {
 	netlify := project.ReadText(d.dir, "netlify.toml")
 	root := path.Join(findString(netlify, "base"), findString(netlify, "publish"))
 	switch {
-	case findString(netlify, "publish") != "" && root != "." && filepath.IsLocal(root) && (hasBuild || d.hasFile(root+"/index.html")):
+	case findString(netlify, "publish") != "" &&
+		root != "." &&
+		filepath.IsLocal(root) &&
+		(hasBuild || d.hasFile(root+"/index.html")):
 		return Recipe{Root: root}, nil
 	case !d.hasFile("index.html") || d.hasServer():
 		return Recipe{}, nil

@@ -25,7 +25,7 @@ func TestHintsFromSources(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := strings.Join(ListHints(dir, spec.App{}), "\n")
-		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -79,7 +79,10 @@ func (s PM2Start) listProgramWords() []string {
 	}
 	isManager := slices.Contains([]string{"npm", "yarn", "pnpm"}, s.Target) // no interpreter finds these by their name
 	isDefault := interpreter == "node" && len(options) == 0 && scriptFileRE.MatchString(s.Target)
-	if interpreter == "" || interpreter == "none" || isManager || isDefault {
+	if interpreter == "" ||
+		interpreter == "none" ||
+		isManager ||
+		isDefault {
 		return []string{s.Target}
 	}
 	return slices.Concat([]string{interpreter}, options, []string{s.Target})

@@ -91,7 +91,7 @@ func TestFrameworksLearnWhatTheyNeed(t *testing.T) {
 		for name, value := range ListNeededVariables(app) {
 			got += name + ":" + value
 		}
-		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -153,7 +153,7 @@ func (l *pm2Line) addStarts(d projectDir, start PM2Start, command shellline.Comm
 	for _, start.Target = range operands {
 		isRepeated := slices.ContainsFunc(l.starts, func(other PM2Start) bool {
 			return other.Target == start.Target && (command.Operator == "||" ||
-				other.Options["name"] == start.Options["name"] && other.Options["only"] == start.Options["only"])
+				(other.Options["name"] == start.Options["name"] && other.Options["only"] == start.Options["only"]))
 		})
 		if !isRepeated {
 			l.starts = append(l.starts, start)

@@ -101,7 +101,7 @@ func detectProcfile(d projectDir) (r Recipe, err error) {
 			if line.StartsByItself() {
 				others = addProcesses(others, d.recipeForLine(command).Others...)
 			}
-		case command == "npm start" && d.startsDevServer(d.start) || d.hasFile("go.mod"): // detect the web process instead
+		case (command == "npm start" && d.startsDevServer(d.start)) || d.hasFile("go.mod"): // detect the web process instead
 		default:
 			r = d.recipeForLine(command)
 			r.Notes = d.warnOfDevServer(command)

@@ -23,7 +23,9 @@ func (r Recipe) AddVariables(app, old spec.App) spec.App {
 		env[FallbackVariable], app.Env = r.Fallback, env
 	}
 	listed := app.Variable(r.HostsVariable)
-	if r.HostsVariable != "" && len(app.Web.Hosts) > 0 && (listed == "" || listed == strings.Join(old.Web.Hosts, ",")) {
+	if r.HostsVariable != "" &&
+		len(app.Web.Hosts) > 0 &&
+		(listed == "" || listed == strings.Join(old.Web.Hosts, ",")) {
 		env[r.HostsVariable], app.Env = strings.Join(app.Web.Hosts, ","), env
 	}
 	return app

@@ -77,7 +77,9 @@ func (d projectDir) recipeWithoutShell(line string) (_ Recipe, ok bool) {
 		return Recipe{}, false
 	}
 	switch program := words[0]; {
-	case program == "node" && len(words) > 1 && (d.hasFile(words[1]) || scriptFileRE.MatchString(words[1])):
+	case program == "node" &&
+		len(words) > 1 &&
+		(d.hasFile(words[1]) || scriptFileRE.MatchString(words[1])):
 		return Recipe{Script: words[1], Args: words[2:]}, true
 	case program == "node":
 		return Recipe{Script: program, Args: words[1:]}, len(words) > 1
@@ -92,7 +94,10 @@ func detectMainFile(d projectDir) (Recipe, error) {
 	defaults := []string{"server.js", "app.js", "index.js", "main.js"}
 	page := project.ReadText(d.dir, "index.html")
 	for _, name := range append([]string{d.Main}, defaults...) {
-		forBrowser := page != "" && len(d.Deps) == 0 && name != "server.js" && !serverCodeRE.MatchString(project.ReadText(d.dir, name))
+		forBrowser := page != "" &&
+			len(d.Deps) == 0 &&
+			name != "server.js" &&
+			!serverCodeRE.MatchString(project.ReadText(d.dir, name))
 		if d.hasFile(name) && !forBrowser {
 			return Recipe{Script: name}, nil
 		}
@@ -101,7 +106,10 @@ func detectMainFile(d projectDir) (Recipe, error) {
 		return Recipe{Script: d.Main}, nil
 	}
 	for _, name := range defaults {
-		if name = "src/" + name; d.hasFile(name) && page == "" && len(d.Deps) > 0 && !project.HasBuildScript(d.dir) {
+		if name = "src/" + name; d.hasFile(name) &&
+			page == "" &&
+			len(d.Deps) > 0 &&
+			!project.HasBuildScript(d.dir) {
 			return Recipe{Script: name}, nil
 		}
 	}

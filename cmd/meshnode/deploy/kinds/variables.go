@@ -26,7 +26,10 @@ func ListNeededVariables(app spec.App) map[string]string {
 		needed["NG_ALLOWED_HOSTS"] = strings.Join(app.Web.Hosts, ",")
 	}
 	// The adapter assumes HTTPS, and so refuses the forms of a site without it.
-	if d.HasDep("@sveltejs/adapter-node") && app.Web.IsHTTP() && !usesHTTPS(app) && !app.SetsVariable("ORIGIN") {
+	if d.HasDep("@sveltejs/adapter-node") &&
+		app.Web.IsHTTP() &&
+		!usesHTTPS(app) &&
+		!app.SetsVariable("ORIGIN") {
 		needed["PROTOCOL_HEADER"] = "x-forwarded-proto"
 	}
 	return needed

@@ -66,7 +66,12 @@ func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
 			want = InheritState(app, old, opts.Start || opts.Renew)
 		}
 		c := Compare(old, want)
-		c.renew = opts.Renew && old.Name != "" && !old.Stopped && !want.Stopped && !want.Job() && old.SameProcess(want)
+		c.renew = opts.Renew &&
+			old.Name != "" &&
+			!old.Stopped &&
+			!want.Stopped &&
+			!want.Job() &&
+			old.SameProcess(want)
 		c.Renewed, c.RunsOn = c.Renewed || c.renew, p.describeServers(want)
 		p.Changes = append(p.Changes, p.withPredecessor(c)...)
 	}
@@ -175,10 +180,14 @@ func (p Plan) HasStep() bool {
 // mayBeStep reports whether the app at position i can be a step. The last app in a PM2 file may be a program that never exits.
 func (p Plan) mayBeStep(i int) bool {
 	c := p.Changes[i]
-	return i < len(p.Changes)-1 || !c.Before.Step.IsZero() || i > 0 && c.Want.Placement.Total == 1
+	return i < len(p.Changes)-1 ||
+		!c.Before.Step.IsZero() ||
+		(i > 0 && c.Want.Placement.Total == 1)
 }
 
 // NeedsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.
 func (p Plan) NeedsDeployment(detach bool) bool {
-	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.HasStep() || !detach && len(p.Changes) > 1)
+	return p.Grouping == AsOneUnit ||
+		(p.Grouping == InOrder &&
+			(p.HasStep() || (!detach && len(p.Changes) > 1)))
 }

@@ -45,13 +45,16 @@ func (p Plan) withOrder(app spec.App) spec.App {
 func (p Plan) SendSingleChange(ctx context.Context, client *api.Client, name string) (changed api.Change, err error) {
 	c := p.Find(name)
 	switch {
-	case c.Action != ActionNone || p.Grouping == AsOneUnit && !c.Before.SameSettings(c.Want):
+	case c.Action != ActionNone || (p.Grouping == AsOneUnit && !c.Before.SameSettings(c.Want)):
 		r := api.StartRequest{App: p.withTrial(c), Replace: p.Replace || c.Action != ActionCreate, Canary: p.Canary, Share: p.Share}
 		if !c.renew {
 			r.App = p.withOrder(r.App)
 		}
 		changed, err = Put(ctx, client, c.Before, r)
-		if e, ok := errors.AsType[*api.Error](err); ok && p.Grouping == OneByOne && e.Code == api.CodeConflict && e.Remedy == "" {
+		if e, ok := errors.AsType[*api.Error](err); ok &&
+			p.Grouping == OneByOne &&
+			e.Code == api.CodeConflict &&
+			e.Remedy == "" {
 			e.Remedy = "use reload for new code, -replace for new flags, or another -name"
 		}
 	case !c.renew:
@@ -93,7 +96,10 @@ func rebaseApps(ctx context.Context, client *api.Client, apps []spec.App, before
 			old.Placement.Pinned = true
 			apps[i].Placement.Pinned = true
 		}
-		if err != nil || latest.Release != old.Release || latest.Stopped != old.Stopped || len(Diff(old.Masked(), latest)) > 0 {
+		if err != nil ||
+			latest.Release != old.Release ||
+			latest.Stopped != old.Stopped ||
+			len(Diff(old.Masked(), latest)) > 0 {
 			return false
 		}
 		changed = changed || latest.Modified != app.Modified
@@ -108,7 +114,10 @@ func SplitBySize(apps []spec.App) (parts [][]spec.App) {
 	size := 0
 	for _, app := range apps {
 		text, err := json.Marshal(app)
-		if size += len(text); parts == nil || err != nil || size > maxBytes || len(parts[len(parts)-1]) == spec.MaxItems {
+		if size += len(text); parts == nil ||
+			err != nil ||
+			size > maxBytes ||
+			len(parts[len(parts)-1]) == spec.MaxItems {
 			parts, size = append(parts, nil), len(text)
 		}
 		parts[len(parts)-1] = append(parts[len(parts)-1], app)

@@ -65,7 +65,7 @@ func (r BuildRecord) check(o Output, variables []string) (reason string, isRecor
 		variables = o.variables
 	}
 	switch {
-	case err != nil || o.Time.After(info.ModTime()) && state != buildUnfinished:
+	case err != nil || (o.Time.After(info.ModTime()) && state != buildUnfinished):
 		return "", false
 	case len(state) != 2*sha256.Size:
 		return "the last build has failed", true

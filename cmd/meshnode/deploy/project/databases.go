@@ -44,7 +44,9 @@ func FindIdleClient(root string, app, old spec.App, e spec.Engine) string {
 	maps.Copy(variables, app.Process.SecretEnv)
 	for name, value := range variables {
 		isReference := strings.Contains(value, spec.ReferencePrefix(e.Variable()))
-		if variableRE.MatchString(name) && !isReference && (value != spec.Masked || old.SetsVariable(name)) {
+		if variableRE.MatchString(name) &&
+			!isReference &&
+			(value != spec.Masked || old.SetsVariable(name)) {
 			return ""
 		}
 	}

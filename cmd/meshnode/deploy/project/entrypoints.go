@@ -17,7 +17,10 @@ func (p *Project) HasBuild() bool { return p.BuildCommand(false) != "" }
 func MayBeGenerated(ctx context.Context, root, name string, environ []string) bool {
 	rel, err := filepath.Rel(root, name)
 	return err == nil && filepath.IsLocal(rel) && (slices.ContainsFunc(strings.Split(rel, "/"), func(part string) bool {
-		return part == "node_modules" || part == "build" || part == "lib" || outputDirRE.MatchString(part)
+		return part == "node_modules" ||
+			part == "build" ||
+			part == "lib" ||
+			outputDirRE.MatchString(part)
 	}) || len(runGit(ctx, root, environ, nil, "check-ignore", "--", rel)) > 0)
 }
 

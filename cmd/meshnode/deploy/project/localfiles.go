@@ -97,10 +97,10 @@ func (u Untracked) IsLocal(name string) bool {
 		return false
 	}
 	isCode := codeFileRE.MatchString(name) && (entry == name || outputFolderRE.MatchString(name)) // a module may be called uploads
-	isData := uploadFolderRE.MatchString(entry) && !isCode || databaseFileRE.MatchString(entry)
+	isData := (uploadFolderRE.MatchString(entry) && !isCode) || databaseFileRE.MatchString(entry)
 	if !isData && !outputFolderRE.MatchString(name) {
 		isData = databaseFileRE.MatchString(name) || localFileRE.MatchString(entry) ||
-			dataFolderRE.MatchString(entry) && !codeFileRE.MatchString(name)
+			(dataFolderRE.MatchString(entry) && !codeFileRE.MatchString(name))
 	}
 	return isData && !u.project.isShared(name, u.shared)
 }

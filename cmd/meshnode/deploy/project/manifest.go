@@ -58,8 +58,11 @@ func (m Manifest) StartCommand(dir string, unbuilt bool) (script string, args []
 	words := strings.Fields(line)
 	switch {
 	case len(words) == 0:
-	case m.Scripts["prestart"]+m.Scripts["poststart"] == "" && words[0] == "node" && len(words) > 1 &&
-		(has(words[1]) || unbuilt && scriptFileRE.MatchString(words[1])) && !strings.ContainsAny(line, `"'$&|;<>*`):
+	case m.Scripts["prestart"]+m.Scripts["poststart"] == "" &&
+		words[0] == "node" &&
+		len(words) > 1 &&
+		(has(words[1]) || (unbuilt && scriptFileRE.MatchString(words[1]))) &&
+		!strings.ContainsAny(line, `"'$&|;<>*`):
 		return words[1], words[2:]
 	case !unbuilt && nextStartRE.MatchString(line) && m.IsStandalone(dir):
 		return "server.js", []string{}
@@ -82,10 +85,10 @@ func (m Manifest) StartCommand(dir string, unbuilt bool) (script string, args []
 // IsStandalone reports whether dir is a Next.js "output: standalone" build, which lacks the sources and some packages.
 func (m Manifest) IsStandalone(dir string) bool {
 	has := func(name string) bool { return stat.MayExist(filepath.Join(dir, name)) }
-	return strings.Contains(ReadText(dir, "server.js"), "__NEXT_PRIVATE_STANDALONE_CONFIG") &&
-		ReadText(dir, "next.config.js", "next.config.mjs", "next.config.ts") == "" || has("server.js") &&
+	return (strings.Contains(ReadText(dir, "server.js"), "__NEXT_PRIVATE_STANDALONE_CONFIG") &&
+		ReadText(dir, "next.config.js", "next.config.mjs", "next.config.ts") == "") || (has("server.js") &&
 		nextStartRE.MatchString(m.Scripts["start"]) && !slices.ContainsFunc([]string{"node_modules/next/dist/bin", "app", "pages", "src"},
-		has)
+		has))
 }
 
 var scriptFileRE = regexp.MustCompile(`^[^-].*\.[cm]?js$`)

@@ -126,8 +126,13 @@ func differsFromLock(dir, name, lock string) bool {
 			continue
 		}
 		version, installed := readVersion(dir, folder)
-		optional := locked.Dev || locked.Optional || locked.DevOptional || locked.Peer || IsWorkspace(dir)
-		if installed && !strings.Contains(version, locked.Version) || !installed && !optional {
+		optional := locked.Dev ||
+			locked.Optional ||
+			locked.DevOptional ||
+			locked.Peer ||
+			IsWorkspace(dir)
+		if (installed && !strings.Contains(version, locked.Version)) ||
+			(!installed && !optional) {
 			return true
 		}
 	}

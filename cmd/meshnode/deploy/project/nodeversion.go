@@ -16,13 +16,15 @@ import (
 
 // NeedsNode reports whether meshnode has to find a Node.js for the project's workers, or for its build on a server.
 func (p *Project) NeedsNode() bool {
-	if p.HasOwnNode() && !p.OnServer || p.HasExplicitNode() {
+	if (p.HasOwnNode() && !p.OnServer) || p.HasExplicitNode() {
 		return false
 	}
 	hasManifest := slices.ContainsFunc(p.listAppFolders(), func(dir string) bool { return ReadText(dir, "package.json") != "" })
-	return hasManifest && (p.OnServer || len(p.Apps) == 0) || slices.ContainsFunc(p.Apps, func(app spec.App) bool {
-		return appfile.StartsNode(app.Command) || hasManifest && UsesPackages(app) && !app.IsFileServer()
-	})
+	return (hasManifest && (p.OnServer || len(p.Apps) == 0)) ||
+		slices.ContainsFunc(p.Apps, func(app spec.App) bool {
+			return appfile.StartsNode(app.Command) ||
+				(hasManifest && UsesPackages(app) && !app.IsFileServer())
+		})
 }
 
 // ListNodeRanges returns the ranges and aliases of the Node.js versions that the project asks for, most important first. Each of

@@ -34,7 +34,11 @@ func TestManifestIsReadAsNPMReadsIt(t *testing.T) {
 	writeTree(t, dir, map[string]string{"package.json": `{"main": false, "devDependencies": [], "dependencies": {"//": "why"},
 		"scripts": {"//": ["two", "lines"], "start": "node a.js"}, "name": "shop"}`, "list/package.json": "[]", "cut/package.json": "{"})
 	m, err := ReadManifest(dir)
-	if err != nil || m.Name != "shop" || len(m.Deps) > 0 || len(m.Scripts) != 1 || m.Scripts["start"] != "node a.js" {
+	if err != nil ||
+		m.Name != "shop" ||
+		len(m.Deps) > 0 ||
+		len(m.Scripts) != 1 ||
+		m.Scripts["start"] != "node a.js" {
 		t.Errorf("got %+v, %v", m, err)
 	}
 	for _, name := range []string{"list", "cut"} {

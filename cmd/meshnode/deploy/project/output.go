@@ -82,7 +82,10 @@ func (p *Project) listReadVariables() (variables []string) {
 	for _, app := range p.Apps {
 		for name, value := range app.Env {
 			isRead := IsPublic(name) || app.IsFileServer() || slices.Contains(words, name)
-			if isRead && name != "NODE_ENV" && name != "PORT" && !strings.HasPrefix(name, "PM2_") {
+			if isRead &&
+				name != "NODE_ENV" &&
+				name != "PORT" &&
+				!strings.HasPrefix(name, "PM2_") {
 				variables = append(variables, name+"="+value)
 			}
 		}
@@ -142,8 +145,10 @@ func (s *folderScan) findChange(inputs []fileTime, o artifact) string {
 	var changed fileTime
 	isCheckout := false
 	for _, in := range inputs {
-		isCheckout = isCheckout || o.isTracked && o.mtime.Sub(in.mtime) < checkoutWindow
-		if in.isAfter(o.fileTime) && !s.isRewrittenLock(in, o) && (changed.name == "" || !in.mtime.Before(changed.mtime)) {
+		isCheckout = isCheckout || (o.isTracked && o.mtime.Sub(in.mtime) < checkoutWindow)
+		if in.isAfter(o.fileTime) &&
+			!s.isRewrittenLock(in, o) &&
+			(changed.name == "" || !in.mtime.Before(changed.mtime)) {
 			changed = in
 		}
 	}
@@ -178,7 +183,7 @@ func (s *folderScan) findChangeSinceCommit(inputs []fileTime, o artifact) string
 // findRemoval looks at the top folder, whose time also changes when a CI job adds a file that is no input.
 func (s *folderScan) findRemoval(o artifact) string {
 	top := readFileTime(s.dir)
-	if !top.mtime.After(o.mtime) || o.isTracked && len(s.git("status", "--porcelain", "--", o.name)) == 0 {
+	if !top.mtime.After(o.mtime) || (o.isTracked && len(s.git("status", "--porcelain", "--", o.name)) == 0) {
 		return ""
 	}
 	since := "--since=" + o.mtime.Format(time.RFC3339)

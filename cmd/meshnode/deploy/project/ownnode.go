@@ -26,7 +26,8 @@ func (p *Project) HasOwnNode() bool {
 // HasExplicitNode reports whether any app specifies its Node.js binary by path instead of relying on the server's PATH.
 func (p *Project) HasExplicitNode() bool {
 	hasPath := func(app spec.App) bool { return len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/node") }
-	return slices.ContainsFunc(p.Apps, hasPath) || len(p.Apps) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(p.Current)), hasPath)
+	return slices.ContainsFunc(p.Apps, hasPath) ||
+		(len(p.Apps) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(p.Current)), hasPath))
 }
 
 // UseOwnNode makes a deployed app run on the Node.js that "npm start" would find among p.NodeBinaries. The binary is inside the release
@@ -35,7 +36,7 @@ func (p *Project) UseOwnNode(app spec.App) spec.App {
 	isOwn := func(command []string) bool {
 		return len(command) > 0 && spec.Within(command[0], spec.InRelease) && strings.HasSuffix(command[0], "/"+bundle.ProjectNodePath)
 	}
-	if len(app.Command) == 0 || app.Command[0] != "node" && !isOwn(app.Command) {
+	if len(app.Command) == 0 || (app.Command[0] != "node" && !isOwn(app.Command)) {
 		return app
 	}
 	app = app.Clone()

@@ -28,8 +28,8 @@ func (p *Project) WithPnPLoaders(app spec.App) spec.App {
 	}
 	app = app.Clone()
 	for i := 1; i+1 < len(app.Command); {
-		if base := filepath.Base(app.Command[i+1]); app.Command[i] == "--require" && base == pnpFile ||
-			app.Command[i] == "--experimental-loader" && base == pnpLoader {
+		if base := filepath.Base(app.Command[i+1]); (app.Command[i] == "--require" && base == pnpFile) ||
+			(app.Command[i] == "--experimental-loader" && base == pnpLoader) {
 			app.Command = slices.Delete(app.Command, i, i+2)
 			continue
 		}
@@ -72,5 +72,5 @@ var otherLinkerRE = regexp.MustCompile(`(?m)^nodeLinker:\s*["']?(node-modules|pn
 func UsesPlugAndPlay(dir string) bool {
 	dir = (&Project{Root: dir}).InstallRoot()
 	return stat.MayExist(filepath.Join(dir, pnpFile)) ||
-		strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinkerRE.MatchString(ReadText(dir, ".yarnrc.yml"))
+		(strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinkerRE.MatchString(ReadText(dir, ".yarnrc.yml")))
 }

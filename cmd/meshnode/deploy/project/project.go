@@ -76,7 +76,9 @@ func scriptArg(command []string) string {
 
 func isFileOutside(script, root string) bool {
 	rel, err := filepath.Rel(root, script)
-	return filepath.IsAbs(script) && stat.IsRegular(script) && (err != nil || !filepath.IsLocal(rel))
+	return filepath.IsAbs(script) &&
+		stat.IsRegular(script) &&
+		(err != nil || !filepath.IsLocal(rel))
 }
 
 // ScriptName derives a default app name from a script path or command line.

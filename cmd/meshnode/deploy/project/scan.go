@@ -57,7 +57,7 @@ func readFileTime(name string) fileTime {
 }
 
 func (t fileTime) isAfter(other fileTime) bool {
-	return t.mtime.After(other.mtime) || t.ctime.After(other.mtime) && t.ctime.After(other.ctime)
+	return t.mtime.After(other.mtime) || (t.ctime.After(other.mtime) && t.ctime.After(other.ctime))
 }
 
 // artifact is a folder or file of output. Its times are those of its entry point, or else of its newest file.
@@ -136,7 +136,9 @@ func (s *folderScan) scanEntries(folder, scope string, withPackages bool) {
 		full := filepath.Join(s.dir, rel)
 		switch {
 		case entry.Name() == "node_modules" || entry.Name() == ".git" || s.isShared(rel):
-		case entry.IsDir() && !withPackages && (!s.tracked[rel] || stat.IsRegular(filepath.Join(full, "package.json"))):
+		case entry.IsDir() &&
+			!withPackages &&
+			(!s.tracked[rel] || stat.IsRegular(filepath.Join(full, "package.json"))):
 		case s.isOutput(rel, entry, folder == scope):
 			s.addOutput(scope, rel, entry.IsDir())
 		case !s.isInput(rel, entry, folder == scope):
@@ -144,8 +146,8 @@ func (s *folderScan) scanEntries(folder, scope string, withPackages bool) {
 			s.scanEntries(rel, rel, true)
 		default: // a folder counts too, because its time reveals removed files
 			s.inputs[scope] = append(s.inputs[scope], readFileTime(full))
-			s.hasSources = s.hasSources || !s.build.WasSentAsIs && entry.IsDir() ||
-				sourceRE.MatchString(rel) && !(s.build.WasSentAsIs && copiedRE.MatchString(rel))
+			s.hasSources = s.hasSources || (!s.build.WasSentAsIs && entry.IsDir()) ||
+				(sourceRE.MatchString(rel) && !(s.build.WasSentAsIs && copiedRE.MatchString(rel)))
 			if entry.IsDir() {
 				s.scanEntries(rel, scope, withPackages)
 			}
@@ -172,9 +174,10 @@ func (s *folderScan) isOutput(rel string, entry fs.DirEntry, isAtTop bool) bool 
 		return false
 	case hasEntryPoint:
 		return outputDirRE.MatchString(name) || name == "build" ||
-			s.IsFramework && slices.Contains(s.entryPoints, filepath.Join(s.dir, rel))
+			(s.IsFramework && slices.Contains(s.entryPoints, filepath.Join(s.dir, rel)))
 	}
-	return isAtTop && (outputDirRE.MatchString(name) || name == "build" && !s.tracked[rel])
+	return isAtTop &&
+		(outputDirRE.MatchString(name) || (name == "build" && !s.tracked[rel]))
 }
 
 func (s *folderScan) isInput(rel string, entry fs.DirEntry, isAtTop bool) bool {
@@ -189,7 +192,8 @@ func (s *folderScan) isInput(rel string, entry fs.DirEntry, isAtTop bool) bool {
 	case s.tracked["."] && isAtTop && !entry.IsDir(): // CI jobs leave their reports here
 		return sourceRE.MatchString(name) && !byproductRE.MatchString(name)
 	}
-	return !isAtTop || !byproductRE.MatchString(name) && (entry.IsDir() || strings.Contains(name, "."))
+	return !isAtTop ||
+		(!byproductRE.MatchString(name) && (entry.IsDir() || strings.Contains(name, ".")))
 }
 
 func (s *folderScan) addOutput(scope, rel string, isFolder bool) {
@@ -206,13 +210,19 @@ func (s *folderScan) addOutput(scope, rel string, isFolder bool) {
 			o.fileTime = entry
 		}
 	}
-	if o.rank == rankEntry && isFolder && !o.isTracked && s.IsFramework {
+	if o.rank == rankEntry &&
+		isFolder &&
+		!o.isTracked &&
+		s.IsFramework {
 		s.rebuilt = append(s.rebuilt, full)
 	}
 	o.name = full
 	best, exists := s.outputs[scope]
 	// Each entry point must be current, so the oldest counts. Among other folders, some may be unused.
-	if !o.mtime.IsZero() && (!exists || o.rank > best.rank || o.rank == best.rank && o.mtime.Before(best.mtime) == (o.rank == rankEntry)) {
+	if !o.mtime.IsZero() &&
+		(!exists ||
+			o.rank > best.rank ||
+			(o.rank == best.rank && o.mtime.Before(best.mtime) == (o.rank == rankEntry))) {
 		s.outputs[scope] = o
 	}
 }

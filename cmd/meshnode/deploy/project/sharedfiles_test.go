@@ -34,7 +34,7 @@ func TestTwoAppsShareAPath(t *testing.T) {
 		if err := p.CheckSharedFiles([]spec.App{sharing("web"), sharing("worker")}); err != nil {
 			got, message = "refused", err.Error()
 		}
-		if got != c.want || got != "accepted" && !strings.Contains(message, "web and worker share the file "+c.path) {
+		if got != c.want || (got != "accepted" && !strings.Contains(message, "web and worker share the file "+c.path)) {
 			t.Errorf("%s, shared by %q before: %s (%s), want %s", c.path, c.sharedBy, got, message, c.want)
 		}
 	}

@@ -59,7 +59,7 @@ func (p *Project) KeepOnlyServed(shared []string) (lines []string) {
 // hasSymlinks reports whether dir contains a symlink, through which it may serve outside files.
 func hasSymlinks(dir string) (found bool) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
-		found = found || err == nil && entry.Type()&fs.ModeSymlink != 0
+		found = found || (err == nil && entry.Type()&fs.ModeSymlink != 0)
 		return nil
 	})
 	return found

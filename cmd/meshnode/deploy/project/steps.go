@@ -49,7 +49,8 @@ func (p *Project) placeWithOwner(step *spec.App, owner spec.App) {
 	}
 	for _, node := range servers {
 		elsewhere := len(old.Placed) > 0 && old.Placed[node] == 0
-		if (elsewhere || slices.Equal(old.Placement.Nodes, []string{node})) && (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) {
+		if (elsewhere || slices.Equal(old.Placement.Nodes, []string{node})) &&
+			(len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) {
 			rule.Nodes = []string{node}
 		}
 	}

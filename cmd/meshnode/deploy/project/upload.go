@@ -62,7 +62,10 @@ func (u *Uploader) sendBatch(ctx context.Context, body []byte) error {
 		}
 	}
 	sent, last, now := u.Sent.Add(uint64(len(body))), u.lastReport.Load(), time.Now().UnixNano()
-	if u.Progress != nil && !u.DryRun && time.Duration(now-last) >= reportInterval && u.lastReport.CompareAndSwap(last, now) {
+	if u.Progress != nil &&
+		!u.DryRun &&
+		time.Duration(now-last) >= reportInterval &&
+		u.lastReport.CompareAndSwap(last, now) {
 		u.Progress(sent)
 	}
 	return nil

@@ -27,12 +27,15 @@ var (
 func (p *Project) AddDefaultVariables() {
 	for i, app := range p.Apps {
 		old, known := p.Current[app.Name]
-		if !UsesFiles(app) || !UsesPackages(app) || known && p.File == "" ||
-			!appfile.StartsNode(app.Command) && ReadText(app.Dir, "package.json") == "" {
+		if !UsesFiles(app) ||
+			!UsesPackages(app) ||
+			(known && p.File == "") ||
+			(!appfile.StartsNode(app.Command) && ReadText(app.Dir, "package.json") == "") {
 			continue
 		}
 		app = withNodeEnv(app, old)
-		if (old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) && needsPort(app) {
+		if (old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) &&
+			needsPort(app) {
 			app = withDefaultVariable(app, "PORT", DefaultPort)
 		}
 		p.Apps[i] = app
@@ -73,7 +76,10 @@ func withDefaultVariable(app spec.App, name, value string) spec.App {
 
 // needsPort reports whether an app may fail to listen unless PORT is set. An app with its own default port keeps that port.
 func needsPort(app spec.App) bool {
-	if !appfile.StartsNode(app.Command) || len(app.Listen) > 0 || app.LooksLikeStep() || app.Mode != "" && app.Mode != spec.ModeAuto {
+	if !appfile.StartsNode(app.Command) ||
+		len(app.Listen) > 0 ||
+		app.LooksLikeStep() ||
+		(app.Mode != "" && app.Mode != spec.ModeAuto) {
 		return false
 	}
 	m, _ := ReadManifest(app.Dir)
@@ -100,7 +106,7 @@ func IsPublic(entry string) bool {
 func IsBuildOnly(dir, command string) bool {
 	return !slices.ContainsFunc(strings.Split(command, "&&"), func(part string) bool {
 		found := plainBuildRE.FindStringSubmatch(part)
-		return found == nil || found[1] != "" && scriptMayUseDatabase(dir, found[1])
+		return found == nil || (found[1] != "" && scriptMayUseDatabase(dir, found[1]))
 	})
 }
 

@@ -102,7 +102,8 @@ func (f *AppFile) Load(ctx context.Context, c Caller, word string) ([]spec.App, 
 	with := make(map[string][]string)
 	for _, a := range apps {
 		before, runs := f.cluster.Running[a.Name]
-		if isOfCommand := a.Process.Environment == f.start.Env && before != f.start.Env; !isOfCommand && (runs || f.cluster.Stage == "") {
+		if isOfCommand := a.Process.Environment == f.start.Env &&
+			before != f.start.Env; !isOfCommand && (runs || f.cluster.Stage == "") {
 			with[a.Process.Environment] = append(with[a.Process.Environment], appfile.StagedName(a.Name, f.cluster.Stage))
 		}
 	}
@@ -122,7 +123,10 @@ func (f *AppFile) CheckProfile(apps []spec.App, current map[string]spec.App) err
 	for _, app := range apps {
 		old := current[app.Name]
 		from, to := old.Process.Environment, app.Process.Environment
-		if old.Name == "" || from == to || from == "" && to == "production" || to == f.cluster.Stage {
+		if old.Name == "" ||
+			from == to ||
+			(from == "" && to == "production") ||
+			to == f.cluster.Stage {
 			continue
 		}
 		remedy := "to switch it, add -switch-env"

@@ -28,10 +28,10 @@ func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 		}
 		// Without an app file (no file.keys), a deployed single-worker app with shared paths keeps its choice of being pinned or not.
 		keepUnpinned := len(d.file.keys) == 0 && old.Placement.Total == 1 && (len(old.Bundle.SharedPaths) > 0 ||
-			len(next.Bundle.SharedPaths) == 0 && !old.FollowsData())
+			(len(next.Bundle.SharedPaths) == 0 && !old.FollowsData()))
 		// A Procfile cannot name a server for its worker, so the worker stays free to move while the web app runs everywhere.
 		keepUnpinned = keepUnpinned ||
-			p.Kind == kinds.Procfile && slices.ContainsFunc(p.Apps, func(a spec.App) bool { return a.Placement.Total == 0 })
+			(p.Kind == kinds.Procfile && slices.ContainsFunc(p.Apps, func(a spec.App) bool { return a.Placement.Total == 0 }))
 		if !needsNoPin[app.Name] {
 			d.PinToSharedFiles(&next, keepUnpinned || d.flags.IsSet("pinned") || slices.Contains(d.file.keys[app.Name], "pinned") ||
 				slices.Contains(next.Overrides(), spec.PinnedOverride))
@@ -75,7 +75,9 @@ func (d *draft) attachBundle(app spec.App, packed spec.Bundle) spec.App {
 func (c Caller) PinToSharedFiles(app *spec.App, optedOut bool) {
 	paths := strings.Join(app.Bundle.SharedPaths, ", ")
 	switch {
-	case app.Placement.Total != 1 || app.Placement.Pinned || paths == "" && optedOut:
+	case app.Placement.Total != 1 ||
+		app.Placement.Pinned ||
+		(paths == "" && optedOut):
 	case paths == "":
 		*app = appfile.MarkDefault(*app, spec.PinnedOverride) // it is pinned once it has written data
 	case optedOut:

@@ -86,7 +86,9 @@ func listAssetHints(app spec.App, r api.AssetReport, filesChanged bool) (lines [
 	}
 	// Dropped lists the access rules and asset folders that were removed since the previous release.
 	droppedFolder := slices.ContainsFunc(r.Dropped, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
-	if len(r.Dropped) > 0 && filesChanged && (r.Files > 0 || droppedFolder) {
+	if len(r.Dropped) > 0 &&
+		filesChanged &&
+		(r.Files > 0 || droppedFolder) {
 		warn("pages that are open now lose their files, because this release no longer has %s", strings.Join(r.Dropped, ", "))
 	}
 	if r.Omitted > 0 {

@@ -31,7 +31,7 @@ func TestDescribeAssets(t *testing.T) {
 		{site, api.AssetReport{ActionsKeyChanged: true}, true, "a new key for server actions"},
 	} {
 		got := strings.Join(describeAssets(c.app, c.report, c.isNew), "\n")
-		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%+v: got %q, want %q", c.report, got, c.want)
 		}
 	}

@@ -78,7 +78,11 @@ func TestServerBuildReplacesTheSources(t *testing.T) {
 	d.BuildMemory = 5
 	b := builder{draft: d, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
 	made, err := b.runServerBuild(t.Context(), req.Apps)
-	if got := req.Apps[1].Bundle; err != nil || len(made.Nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
+	if got := req.Apps[1].Bundle; err != nil ||
+		len(made.Nodes) != 1 ||
+		got.Name != "made" ||
+		got.Files != 2 ||
+		got.Bytes != 2048 {
 		t.Errorf("got %+v, %v, %v", got, made, err)
 	}
 	if !req.Apps[0].Bundle.IsZero() {
@@ -95,7 +99,10 @@ func TestStageIsKeptApartFromItsOriginal(t *testing.T) {
 		Env: map[string]string{"DB": "db://a", "CACHE": "db://b", "MODE": "x"}}
 	original.Process.SecretEnv, original.Release = map[string]string{"KEY": "k"}, 3
 	app, err := newStagedCopy(d.Caller, original, "qa")
-	if err != nil || app.Name != "web-qa" || len(app.Process.SecretEnv) > 0 || !strings.Contains(said.String(), "of web (KEY)") {
+	if err != nil ||
+		app.Name != "web-qa" ||
+		len(app.Process.SecretEnv) > 0 ||
+		!strings.Contains(said.String(), "of web (KEY)") {
 		t.Errorf("got %+v, %v, and %q", app, err, said)
 	}
 }

@@ -71,7 +71,10 @@ func IsRemote(ctx context.Context, client *api.Client) bool {
 // minServerCores returns the lowest core count among the servers, for "-i -1" (all cores but one). It is 0 for a local client.
 func minServerCores(client *api.Client, status api.Status) (cores int) {
 	for _, m := range status.Members {
-		if client.Remote && m.Status == "alive" && !m.NoWorkers && m.Cores > 0 {
+		if client.Remote &&
+			m.Status == "alive" &&
+			!m.NoWorkers &&
+			m.Cores > 0 {
 			cores = min(m.Cores, cmp.Or(cores, m.Cores))
 		}
 	}

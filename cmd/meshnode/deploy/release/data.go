@@ -27,7 +27,8 @@ func (r *Release) ReportData(ctx context.Context) {
 	d, servers := r.draft, make(map[string][]string) // by note
 	hasNewFiles := false
 	for _, change := range r.Plan.Changes {
-		if change.Before.Bundle.Name == change.Want.Bundle.Name || change.Before.Name == "" && len(d.id.cluster.Data[d.nameFolder()]) == 0 {
+		if change.Before.Bundle.Name == change.Want.Bundle.Name ||
+			(change.Before.Name == "" && len(d.id.cluster.Data[d.nameFolder()]) == 0) {
 			continue
 		}
 		hasNewFiles = true

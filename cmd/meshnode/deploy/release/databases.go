@@ -52,7 +52,10 @@ func identifyFolder(ctx context.Context, c Caller, name, stage string) (FolderPr
 	if err == nil {
 		d, err = src.loadUnbuilt(ctx)
 	}
-	switch isProject := d.id.Project != "" && (!d.id.IsNew || d.id.Source.Package != "" || err == nil && len(d.folder.Apps) > 0); {
+	switch isProject := d.id.Project != "" &&
+		(!d.id.IsNew ||
+			d.id.Source.Package != "" ||
+			(err == nil && len(d.folder.Apps) > 0)); {
 	case isProject && d.id.IsNew:
 		d.id.Source.MainApp = "" // the first deploy names it
 		return FolderProject{Name: d.id.Project, NewSource: &d.id.Source, Dir: d.Dir}, nil
@@ -60,7 +63,8 @@ func identifyFolder(ctx context.Context, c Caller, name, stage string) (FolderPr
 		return FolderProject{Name: d.id.Project, Dir: d.Dir}, nil
 	case name != "":
 		return FolderProject{Name: appfile.StagedName(name, stage), NewSource: &spec.Source{Stage: stage}}, spec.ValidateProject(name)
-	case api.CodeOf(err) != "" || src != nil && src.isFile && cmp.Or(err, d.loadErr) != nil:
+	case api.CodeOf(err) != "" ||
+		(src != nil && src.isFile && cmp.Or(err, d.loadErr) != nil):
 		return FolderProject{}, cmp.Or(err, d.loadErr)
 	}
 	return FolderProject{}, usagef("this folder is no project; change to your app's folder, or name the project with -project")

@@ -73,7 +73,9 @@ func (f Facts) chooseServer() BuildChoice {
 	case f.BuildOn == BuildOnServer:
 		return BuildChoice{Place: BuildOnServer, Reason: "-build-on asks for it", IsRequested: true}
 	case !f.mayMoveToServer():
-	case f.BuildOn == BuildAuto && !f.IsInstalled && !(f.IsStatic && f.Command == "true"):
+	case f.BuildOn == BuildAuto &&
+		!f.IsInstalled &&
+		!(f.IsStatic && f.Command == "true"):
 		return BuildChoice{Place: BuildOnServer, Reason: noModules}
 	case f.CommandLacks != "" && !f.keepsSecretsFromBuilds():
 		return BuildChoice{Place: BuildOnServer, Reason: f.CommandLacks}
@@ -104,7 +106,9 @@ func (f Facts) findRebuildReason() string {
 		return cmp.Or(f.ModulesProblem, "there is no "+f.Missing+" here")
 	case f.Output.Stale != "":
 		return f.Output.Stale
-	case hasOutput && f.HasNoModules && (f.IsStatic || f.WasSentAsIs):
+	case hasOutput &&
+		f.HasNoModules &&
+		(f.IsStatic || f.WasSentAsIs):
 		return ""
 	case !hasOutput && f.expectsOutput():
 		return cmp.Or(f.ModulesProblem, "nothing is built here")
@@ -114,5 +118,9 @@ func (f Facts) findRebuildReason() string {
 
 // expectsOutput is false for a project that has always been sent without output that we recognize.
 func (f Facts) expectsOutput() bool {
-	return f.HasBuildScript && (!f.Output.Time.IsZero() || f.Missing != "" || !f.WasSentAsIs || f.HadOutput)
+	return f.HasBuildScript &&
+		(!f.Output.Time.IsZero() ||
+			f.Missing != "" ||
+			!f.WasSentAsIs ||
+			f.HadOutput)
 }

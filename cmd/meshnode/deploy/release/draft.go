@@ -83,7 +83,7 @@ func (s *source) loadUnbuilt(ctx context.Context) (*draft, error) {
 		return d, nil
 	}
 	missing := d.folder.FindMissing()
-	d.mayBeGenerated = d.mayBeGenerated || missing != "" && project.MayBeGenerated(ctx, d.folder.Root, missing, d.Environ)
+	d.mayBeGenerated = d.mayBeGenerated || (missing != "" && project.MayBeGenerated(ctx, d.folder.Root, missing, d.Environ))
 	return d, err
 }
 

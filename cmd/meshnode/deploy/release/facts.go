@@ -80,7 +80,10 @@ func (d *draft) inspect(ctx context.Context) (f Facts, err error) {
 		native, _ := bundle.FindNative(p.InstallRoot(), d.localNodeVersion(ctx)) // packing reports read errors
 		f.ForeignModules, err = d.findForeignModule(ctx, native)
 	}
-	if err != nil || f.Command != "" || !f.UsesPackages || f.chooseServer().Place != "" {
+	if err != nil ||
+		f.Command != "" ||
+		!f.UsesPackages ||
+		f.chooseServer().Place != "" {
 		return f, err
 	}
 	m, _ := project.ReadManifest(p.Root)

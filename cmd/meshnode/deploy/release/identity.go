@@ -140,7 +140,10 @@ func (id folderProject) warnOfSharedHosts(c Caller, apps []spec.App) {
 		own := api.OutlineOf(app)
 		for _, p := range id.cluster.Projects {
 			for _, other := range p.Apps {
-				if p.Name != id.Project && other.Name != app.Name && !other.Stopped && len(own.Sites) > 0 &&
+				if p.Name != id.Project &&
+					other.Name != app.Name &&
+					!other.Stopped &&
+					len(own.Sites) > 0 &&
 					own.SharesAddress(other) {
 					c.Logf("warning: %s has the same host and may keep its requests; to hand them to %s: meshnode stop %s",
 						other.Name, app.Name,

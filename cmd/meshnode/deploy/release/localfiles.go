@@ -93,7 +93,9 @@ func (b *builder) keepPrivateFiles(private map[string][]byte) error {
 		for key := range old.Process.SecretEnv {
 			name, isFile := strings.CutPrefix(key, spec.SecretFilePrefix)
 			isLeftOut := b.untracked.IsEnvFile(name) && !b.untracked.IsLocal(name) // by the ignore file
-			if isFile && b.secretFiles[key] == "" && (isLeftOut || !stat.MayExist(filepath.Join(b.folder.Root, name))) {
+			if isFile &&
+				b.secretFiles[key] == "" &&
+				(isLeftOut || !stat.MayExist(filepath.Join(b.folder.Root, name))) {
 				b.secretFiles[key] = spec.Masked
 				b.Logf("this deploy has no %s, so the apps keep the stored one; to remove that: meshnode change %s -secret-env %s", name,
 					api.ShellQuote(b.id.Project), api.ShellQuote(key+"-"))

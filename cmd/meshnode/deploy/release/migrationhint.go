@@ -27,7 +27,10 @@ func (b *builder) suggestMigration(lacksTable bool) string {
 	if len(commands) == 0 && lacksTable {
 		commands = b.findMigrationScript()
 	}
-	if len(commands) == 0 || !lacksTable && !isFirst || len(b.plan.Builds) == 0 || strings.HasPrefix(b.command, commands[0]) {
+	if len(commands) == 0 ||
+		(!lacksTable && !isFirst) ||
+		len(b.plan.Builds) == 0 ||
+		strings.HasPrefix(b.command, commands[0]) {
 		return ""
 	}
 	if b.command != "" {

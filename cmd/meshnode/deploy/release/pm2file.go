@@ -25,7 +25,8 @@ func (s *source) followPM2File(ctx context.Context) {
 	}
 	isSame := s.name != "" && filepath.Clean(s.caller.absPath(s.name)) == s.caller.absPath(file.Path())
 	isNamed := s.Target != "" && !s.isFolderNamed
-	if !isSame && (isNamed || s.Options.Root() != "" || strings.HasPrefix(strings.ToLower(s.name), "meshnode.")) {
+	if !isSame &&
+		(isNamed || s.Options.Root() != "" || strings.HasPrefix(strings.ToLower(s.name), "meshnode.")) {
 		return
 	}
 	s.hasUsualFile = s.name != ""
@@ -50,7 +51,10 @@ func (s *source) findScriptProject(ctx context.Context) api.Project {
 	origin := project.Origin(s.caller.Dir)
 	found := slices.DeleteFunc(all.Projects, func(p api.Project) bool {
 		isFromHere := slices.Contains(p.Source.Origins, origin) && cmp.Or(s.Project, p.Name) == p.Name
-		return !isFromHere || p.Source.File != spec.NoFile || p.Source.Stage != "" || len(p.Apps) == 0
+		return !isFromHere ||
+			p.Source.File != spec.NoFile ||
+			p.Source.Stage != "" ||
+			len(p.Apps) == 0
 	})
 	if len(found) != 1 {
 		return api.Project{}
@@ -99,7 +103,8 @@ func (d *draft) identifyFile(ctx context.Context, folder folderApps) (folderProj
 		folder.name, folder.byFlag = d.scriptProject, true
 	}
 	ofFolder, folderErr := identifyProject(ctx, d.Client, folder)
-	if folderErr == nil && (!ofFolder.IsNew || ofFolder.original.Project != "" && !ofFolder.original.IsNew) {
+	if folderErr == nil &&
+		(!ofFolder.IsNew || (ofFolder.original.Project != "" && !ofFolder.original.IsNew)) {
 		return ofFolder.withScriptAsPredecessor(folder, d.Stage), nil
 	}
 	return id, err
@@ -112,7 +117,11 @@ func (id folderProject) withScriptAsPredecessor(folder folderApps, stage string)
 	isInFile := slices.ContainsFunc(folder.allNames, func(name string) bool {
 		return id.NameOf(appfile.StagedName(name, stage)) == previous
 	})
-	if record.Source.File == spec.NoFile && len(id.Renamed) == 0 && !isInFile && hasApp(record, previous) && !hasApp(record, main) {
+	if record.Source.File == spec.NoFile &&
+		len(id.Renamed) == 0 &&
+		!isInFile &&
+		hasApp(record, previous) &&
+		!hasApp(record, main) {
 		id.Renamed = map[string]string{main: previous}
 	}
 	return id

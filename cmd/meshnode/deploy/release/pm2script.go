@@ -57,15 +57,18 @@ func digest(value string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]by
 
 func (s pm2Settings) hasChanged(key string) bool {
 	value, isSet := s.now[key]
-	return isSet && digest(value) != s.before[key] || !isSet && s.before[key] != ""
+	return (isSet && digest(value) != s.before[key]) ||
+		(!isSet && s.before[key] != "")
 }
 
 // setFlags sets the flags that have changed. An app whose number of workers is limited, or was named before PM2's was read, keeps it.
 func (s pm2Settings) setFlags(flags *appfile.Flags, old spec.App) error {
-	keepsWorkers := flags.IsSet("total") || old.Placement.Total > 0 || old.Workers > 0 && len(s.before) == 0
+	keepsWorkers := flags.IsSet("total") ||
+		old.Placement.Total > 0 ||
+		(old.Workers > 0 && len(s.before) == 0)
 	all := listPM2Flags()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if !s.hasChanged(name) || name == "instances" && keepsWorkers {
+		if !s.hasChanged(name) || (name == "instances" && keepsWorkers) {
 			continue
 		}
 		if err := flags.SetDefault(name, cmp.Or(s.now[name], all[name])); err != nil {
@@ -85,7 +88,10 @@ func (s pm2Settings) applyTo(app, named spec.App) spec.App {
 		name, isVariable := strings.CutPrefix(key, spec.VariableOverride)
 		_, isSecret := app.Process.SecretEnv[name]
 		_, isSet := app.Env[name]
-		if isVariable && !isSecret && !hasVariable(named, name) && (s.hasChanged(key) || !isSet) {
+		if isVariable &&
+			!isSecret &&
+			!hasVariable(named, name) &&
+			(s.hasChanged(key) || !isSet) {
 			app.Env[name] = s.now[key]
 		}
 	}

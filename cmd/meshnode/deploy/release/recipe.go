@@ -22,7 +22,10 @@ func (d *draft) chooseScript(m project.Manifest, old spec.App, desc api.Descript
 	switch {
 	case d.name != "" || d.Args != nil:
 		r, reason = kinds.Recipe{Script: d.name, Args: d.Args}, "the command names it"
-	case !d.flags.HasConnect() && (old.Name == "" || desc.Kind != "" || desc.Start && kinds.FindPM2Script(d.Dir) != nil):
+	case !d.flags.HasConnect() &&
+		(old.Name == "" ||
+			desc.Kind != "" ||
+			(desc.Start && kinds.FindPM2Script(d.Dir) != nil)):
 		r, err = d.chooseRecipe(old)
 		r.Args, reason = append([]string{}, r.Args...), "detected: "+r.Kind
 		d.command, d.mayBeGenerated = d.buildCommandOr(cmp.Or(d.command, r.Build)), project.HasBuildScript(d.Dir)
@@ -75,7 +78,10 @@ func (d *draft) chooseRecipe(old spec.App) (kinds.Recipe, error) {
 		}
 		err = errors.Join(d.flags.SetDefault("spa", strconv.FormatBool(r.SPA)),
 			d.flags.Serve(filepath.Join(d.Dir, r.Root), "", nil, nil))
-	case r.NeedsPort && old.Name == "" && !d.flags.IsSet("host") && !d.flags.IsSet("path"):
+	case r.NeedsPort &&
+		old.Name == "" &&
+		!d.flags.IsSet("host") &&
+		!d.flags.IsSet("path"):
 		err = d.flags.SetDefault("port", project.DefaultPort)
 	}
 	if r.PortPerWorker && old.Name == "" {
@@ -99,7 +105,7 @@ func (d *draft) chooseRecipe(old spec.App) (kinds.Recipe, error) {
 // keep the previous command or serve static files. followsStart means that the last deploy took its command from package.json.
 func (d *draft) chooseDefaultScript(m project.Manifest, old spec.App, followsStart bool) (script string, args []string, err error) {
 	awaitsBuild := !d.isBuilt && (d.command != "" || d.history.BuildOn == BuildOnServer ||
-		d.history.BuildOn == BuildAuto && !d.folder.IsInstalled())
+		(d.history.BuildOn == BuildAuto && !d.folder.IsInstalled()))
 	script, args = m.StartCommand(d.Dir, awaitsBuild || slices.Contains(old.Command, filepath.Join(d.Dir, secondWord(m.Scripts["start"]))))
 	if script == "npm" && followsStart {
 		for _, warning := range kinds.DevServerWarnings(m.Scripts["start"]) {
@@ -112,10 +118,13 @@ func (d *draft) chooseDefaultScript(m project.Manifest, old spec.App, followsSta
 	if args == nil {
 		args = []string{}
 	}
-	canKeep := old.Name != "" && (project.CanRunIn(old, d.folder.Root) || awaitsBuild || project.HasBuildScript(d.Dir))
+	canKeep := old.Name != "" &&
+		(project.CanRunIn(old, d.folder.Root) || awaitsBuild || project.HasBuildScript(d.Dir))
 	oldCmd, startCmd := strings.Join(old.Command, " "), strings.Join(append([]string{path.Clean(script)}, args...), " ")
 	switch {
-	case script == "" && d.flags.Root() != "" && (old.Name == "" || old.IsFileServer()):
+	case script == "" &&
+		d.flags.Root() != "" &&
+		(old.Name == "" || old.IsFileServer()):
 		return "", nil, d.flags.Serve(d.flags.Root(), "", nil, nil)
 	case canKeep && !followsStart:
 		d.folder.TracksStart = strings.HasSuffix(oldCmd, "/"+startCmd) || oldCmd == startCmd

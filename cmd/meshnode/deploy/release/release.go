@@ -133,7 +133,10 @@ func loadAndBuild(ctx context.Context, src *source) (*builder, error) {
 		b.choice, err = DecideBuild(b.facts)
 	}
 	// The operator's own command may write the scripts, or the files from which they are detected.
-	loadsAgain := err == nil && b.choice.Place == BuildHere && d.command != "" && (d.loadErr != nil || !d.isFile)
+	loadsAgain := err == nil &&
+		b.choice.Place == BuildHere &&
+		d.command != "" &&
+		(d.loadErr != nil || !d.isFile)
 	d.releaseNotes(!loadsAgain)
 	if errors.Is(err, errIncomplete) {
 		return nil, d.suggestBuild(d.loadErr)

@@ -79,7 +79,8 @@ func (b *builder) findRuntimes(ctx context.Context) (err error) {
 	}
 	b.reportNode()
 	tools := p.ListTools()
-	if !b.needsServer() && (len(tools) == 0 || p.IsStatic() || !slices.ContainsFunc(p.Apps, project.UsesPackages)) {
+	if !b.needsServer() &&
+		(len(tools) == 0 || p.IsStatic() || !slices.ContainsFunc(p.Apps, project.UsesPackages)) {
 		return nil
 	}
 	server, _ := b.fetchBuilderInfo(ctx) // the build reports an error, if one runs

@@ -35,7 +35,10 @@ func (d *draft) scaleApp(app, old spec.App) spec.App {
 	isNew := old.StartsAlone() || old.Name == ""
 	namesNumber := d.isNamed(app, spec.WorkersOverride) || d.isNamed(app, spec.TotalOverride) || app.Placement.Total > 0
 	switch {
-	case isNew && !namesNumber && app.Placement.IsZero() && !d.inheritsNumber:
+	case isNew &&
+		!namesNumber &&
+		app.Placement.IsZero() &&
+		!d.inheritsNumber:
 		app = evidence.Choose(app)
 	case isNew:
 	case !namesNumber || old.Scaling().Chosen == spec.Affinity:
@@ -48,7 +51,8 @@ func (d *draft) scaleApp(app, old spec.App) spec.App {
 	} else if app.IsLimited() && len(app.Bundle.SharedPaths) > len(old.Bundle.SharedPaths) {
 		d.PinToSharedFiles(&app, d.isNamed(app, spec.PinnedOverride))
 	}
-	isWatched := isNew && app.Placement.Total == 0 || app.IsLimited() && (old.IsObserved() || !app.SameProcess(old))
+	isWatched := (isNew && app.Placement.Total == 0) ||
+		(app.IsLimited() && (old.IsObserved() || !app.SameProcess(old)))
 	return app.WithObserving(isWatched)
 }
 

@@ -20,7 +20,9 @@ func (b *builder) needsServer() bool { return b.hasUnknownResult() || b.node.Ver
 
 // hasUnknownResult reports whether only the server's build can tell if the files change.
 func (b *builder) hasUnknownResult() bool {
-	return b.folder.OnServer || len(b.tools) > 0 || b.node.Version != "" && b.node.Kept != "" && b.node.KeptSources == ""
+	return b.folder.OnServer ||
+		len(b.tools) > 0 ||
+		(b.node.Version != "" && b.node.Kept != "" && b.node.KeptSources == "")
 }
 
 // completeRelease runs the server build, if any, and points the apps at the release's own Node.js and Yarn Plug'n'Play (PnP) loaders.
@@ -96,11 +98,17 @@ func (b *builder) runServerBuild(ctx context.Context, apps []spec.App) (result a
 	switch migration := b.suggestMigration(output.lacksTable); {
 	case b.facts.ForeignModules != "" && api.ReasonOf(err) == api.ReasonNoNPM:
 		return result, fmt.Errorf("%w. To send this machine's modules anyway: -build-on here", err)
-	case err != nil && api.CodeOf(err) != api.CodeFailed && api.CodeOf(err) != api.CodeConflict && ctx.Err() == nil:
+	case err != nil &&
+		api.CodeOf(err) != api.CodeFailed &&
+		api.CodeOf(err) != api.CodeConflict &&
+		ctx.Err() == nil:
 		return result, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
 	case api.CodeOf(err) == api.CodeFailed && migration != "" && ctx.Err() == nil:
 		return result, fmt.Errorf("%w. %s", err, migration)
-	case api.CodeOf(err) == api.CodeFailed && b.choice.IsStale && b.folder.OnServer && ctx.Err() == nil:
+	case api.CodeOf(err) == api.CodeFailed &&
+		b.choice.IsStale &&
+		b.folder.OnServer &&
+		ctx.Err() == nil:
 		return result, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:
 		return result, err

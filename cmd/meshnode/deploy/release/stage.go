@@ -40,7 +40,7 @@ func (d *draft) stageApps(ctx context.Context, apps []spec.App) error {
 			original = spec.App{}
 		}
 		staged, exists := originals[appfile.StagedName(app.Name, stage)]
-		hasOwnWay := d.flags.IsSet("host") || exists && len(staged.Web.Hosts) == 0
+		hasOwnWay := d.flags.IsSet("host") || (exists && len(staged.Web.Hosts) == 0)
 		if len(app.Web.Hosts) == 0 && !hasOwnWay { // production has got its hosts by a flag
 			app.Web.Hosts = original.Web.Hosts
 		}

@@ -101,8 +101,8 @@ func (d *draft) judgeFiles(ctx context.Context, app spec.App, faults []api.Trial
 func isRedirected(web spec.Web, fault api.TrialFault) bool {
 	return slices.ContainsFunc(web.Redirects, func(r spec.Redirect) bool {
 		_, from, isTree := r.SplitFrom()
-		return fault.Kind == api.FaultNoPage && from == "/" && findBasePath(web) == "" ||
-			fault.Path == from || isTree && strings.HasPrefix(fault.Path, from+"/")
+		return (fault.Kind == api.FaultNoPage && from == "/" && findBasePath(web) == "") ||
+			fault.Path == from || (isTree && strings.HasPrefix(fault.Path, from+"/"))
 	})
 }
 
@@ -175,7 +175,9 @@ func listBaseRedirects(base string) []spec.Redirect {
 // tryServer asks a new worker of a detected site for its front page.
 func (d *draft) tryServer(ctx context.Context, apps []spec.App) error {
 	app := findApp(apps, project.MainApp(apps))
-	if d.recipe.Script == "" || app.UsesGRPC() || !app.Web.IsHTTP() && !d.recipe.IsFramework {
+	if d.recipe.Script == "" ||
+		app.UsesGRPC() ||
+		(!app.Web.IsHTTP() && !d.recipe.IsFramework) {
 		return nil
 	}
 	workers, err := api.Ask(ctx, d.Client, api.OpWorkers, api.WorkersQuery{App: app.Name})
@@ -191,7 +193,7 @@ func (d *draft) tryServer(ctx context.Context, apps []spec.App) error {
 		d.Logf("warning: the front page of %s was not tried: %v", app.Name, err)
 	}
 	for i, fault := range result.Faults {
-		isFailure := fault.Status >= 500 || fault.Kind == api.FaultNoResponse && app.Web.IsHTTP()
+		isFailure := fault.Status >= 500 || (fault.Kind == api.FaultNoResponse && app.Web.IsHTTP())
 		if isFailure && app.Health.Path == "" { // with a health check, the operator has said what counts as working
 			d.showWorkerOutput(ctx, worker)
 			remedy := "correct it, and deploy again"

@@ -48,7 +48,7 @@ func warnOfFailedRequests(ctx context.Context, c Caller, plan planning.Plan) {
 
 func (d *draft) showHints() {
 	for _, app := range d.folder.Apps {
-		if app.IsFileServer() || !app.Web.IsHTTP() && app.Name != project.MainApp(d.folder.Apps) {
+		if app.IsFileServer() || (!app.Web.IsHTTP() && app.Name != project.MainApp(d.folder.Apps)) {
 			continue
 		}
 		for _, hint := range kinds.ListHints(app.Dir, app) {

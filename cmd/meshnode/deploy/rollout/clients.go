@@ -23,7 +23,8 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, showHints bool)
 	reasons, everywhere := findClosedPorts(d, o.Nodes)
 	for _, w := range d.Warnings {
 		// Show the warnings about access: host problems (Sites), all workers on standby, or a service port open to the network.
-		if (w.Sites || w.Standby || w.Exposed) && (!w.IsAboutOwnPort() || !r.WarnedOfOwnPort[o.App]) {
+		if (w.Sites || w.Standby || w.Exposed) &&
+			(!w.IsAboutOwnPort() || !r.WarnedOfOwnPort[o.App]) {
 			r.notef("warning: %s; %s", w.What, w.Remedy)
 		}
 		showHints = showHints && !w.Standby && !w.Exposed // the note would contradict the warning
@@ -54,7 +55,9 @@ func findClosedPorts(d api.Description, nodes []api.NodeProgress) (reasons []str
 	isSite := d.App.Web.IsSite() // a site is routed by host name, so a clash on its own port is harmless
 	for _, n := range nodes {
 		i := slices.IndexFunc(d.Listeners, func(l api.Listener) bool {
-			return l.Node == n.Node && l.State == api.ListenerFailed && (!l.Learned || n.Want == 0 && !isSite)
+			return l.Node == n.Node &&
+				l.State == api.ListenerFailed &&
+				(!l.Learned || (n.Want == 0 && !isSite))
 		})
 		if i >= 0 {
 			reasons = append(reasons, fmt.Sprintf("%s: %s is not open: %s", n.Node, d.Listeners[i].Addr, d.Listeners[i].Error))

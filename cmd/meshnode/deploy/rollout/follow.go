@@ -32,7 +32,7 @@ func (r *Runner) followDeployment(ctx context.Context, d api.Deployment, names [
 				}
 			}
 			begun := slices.ContainsFunc(d.Apps, func(a api.DeploymentItem) bool { return a.Index != 0 })
-			return d.State != string(spec.Running) || r.Detach && begun
+			return d.State != string(spec.Running) || (r.Detach && begun)
 		})
 		stop()
 	}
@@ -98,7 +98,9 @@ func (r *Runner) resolveOutcome(ctx context.Context, d api.Deployment, name stri
 		return r.confirmDone(ctx, o)
 	case state == spec.RolledBack:
 		return r.confirmRollback(ctx, o, item, reason)
-	case r.operation.IsRollback && api.IsCancelled(item.Why) && (state == spec.Skipped || item.Step):
+	case r.operation.IsRollback &&
+		api.IsCancelled(item.Why) &&
+		(state == spec.Skipped || item.Step):
 		o.Outcome = Unchanged
 		return o, nil
 	case r.operation.IsRollback && api.IsCancelled(item.Why):

@@ -13,7 +13,11 @@ const LargeUpload = 64 << 20
 
 func (w *watcher) reportNodeChanges(p api.Progress) {
 	for _, n := range p.Nodes {
-		if n.State == api.StateWaiting || n.State == api.StateDone && n.Want == 0 && w.shown[n.Node] == "" && !p.Done { // no news yet
+		if n.State == api.StateWaiting ||
+			(n.State == api.StateDone &&
+				n.Want == 0 &&
+				w.shown[n.Node] == "" &&
+				!p.Done) { // no news yet
 			continue
 		}
 		line := DescribeProgress(n)

@@ -110,7 +110,8 @@ func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) {
 			r.failAll(ctx, spec.NamesOf(part), err)
 			break
 		}
-		if r.followDeployment(ctx, d, spec.NamesOf(part)); !r.Succeeded() && (p.Project != "" || p.HasStep()) || ctx.Err() != nil {
+		if r.followDeployment(ctx, d, spec.NamesOf(part)); (!r.Succeeded() && (p.Project != "" || p.HasStep())) ||
+			ctx.Err() != nil {
 			break
 		}
 	}
@@ -120,7 +121,7 @@ func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) {
 func (r *Runner) ApplyEach(ctx context.Context, names []string, op Operation) {
 	r.operation = op
 	for i, name := range names {
-		if r.observerErr != nil || i > 0 && ctx.Err() != nil {
+		if r.observerErr != nil || (i > 0 && ctx.Err() != nil) {
 			return
 		}
 		if slices.ContainsFunc(r.outcomes, func(o Outcome) bool { return o.App == name }) { // already changed with its project
@@ -213,7 +214,9 @@ func (r *Runner) checkUnchanged(ctx context.Context, o Outcome) (Outcome, error)
 	}
 	w, after := &watcher{Runner: r, strict: true}, o
 	p, err := api.Ask(ctx, r.Client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App) // on error, p.Done is false
-	if after.Nodes = p.Nodes; !p.Done && !p.Held || p.LacksWorkers() || p.Contradicts(r.goals[o.App]) {
+	if after.Nodes = p.Nodes; (!p.Done && !p.Held) ||
+		p.LacksWorkers() ||
+		p.Contradicts(r.goals[o.App]) {
 		after, err = w.awaitOutcome(ctx, after)
 	}
 	if err == nil {

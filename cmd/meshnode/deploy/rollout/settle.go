@@ -44,7 +44,7 @@ func (w *watcher) awaitSettled(ctx context.Context, o Outcome) (Outcome, error) 
 // findNewFailure fails if a worker has failed since the first call. The leader handles rollouts in progress (Open) unless paused (Held).
 func (w *watcher) findNewFailure(ctx context.Context, o Outcome) error {
 	desc, err := api.Ask(ctx, w.Client, api.OpDescribe, api.None{}, o.App)
-	if err != nil || desc.App.Rollout.Open() && !desc.App.Rollout.Held() {
+	if err != nil || (desc.App.Rollout.Open() && !desc.App.Rollout.Held()) {
 		return nil //nolint:nilerr // without an answer nothing is known to have failed
 	}
 	w.baseline = cmp.Or(w.baseline, &desc)

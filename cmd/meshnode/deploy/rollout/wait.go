@@ -124,7 +124,7 @@ func (w *watcher) findFault(ctx context.Context, o Outcome, p api.Progress) erro
 		return fmt.Errorf("%s: release %d was replaced meanwhile by release %d; see: meshnode releases %s", o.App, o.Release, p.ReplacedBy,
 			api.ShellQuote(o.App))
 	}
-	if !w.strict || p.Done && p.LacksWorkers() { // outcomeFromNodes reports workers that never become ready
+	if !w.strict || (p.Done && p.LacksWorkers()) { // outcomeFromNodes reports workers that never become ready
 		return nil
 	}
 	return w.findNewFailure(ctx, o)

@@ -104,8 +104,13 @@ func TestDataOfAnApp(t *testing.T) {
 				t.Errorf("%q does not name %s", got.PartialError, unread)
 			}
 		}
-		if got.Name != "prod" || got.Status.Node != "a" || got.History[0].Requests != step || got.History[0].Failed != 3 ||
-			got.Events[0].Text != "web 100 true\n" || got.Workers[0].App != "web" || got.Logs[0].Text != "[web] 31" {
+		if got.Name != "prod" ||
+			got.Status.Node != "a" ||
+			got.History[0].Requests != step ||
+			got.History[0].Failed != 3 ||
+			got.Events[0].Text != "web 100 true\n" ||
+			got.Workers[0].App != "web" ||
+			got.Logs[0].Text != "[web] 31" {
 			t.Errorf("span %q: got %s, want the figures of web in steps of %v s", span, body, step)
 		}
 	}

@@ -164,7 +164,10 @@ func (r *reader) readApp(ctx context.Context, app string, out *Snapshot) {
 	out.noteUnread("the app's description", err)
 	out.Job = description.Job
 	defined := description.App
-	out.WithoutRoutes = len(defined.Addresses()) > 0 && !defined.Web.IsHTTP() && !defined.Web.IsSite() && !defined.IsService()
+	out.WithoutRoutes = len(defined.Addresses()) > 0 &&
+		!defined.Web.IsHTTP() &&
+		!defined.Web.IsSite() &&
+		!defined.IsService()
 }
 
 func (r *reader) readLogs(ctx context.Context, q Query, out *Snapshot) {

@@ -101,7 +101,9 @@ func (g *grid) truncateCells(excess int) {
 	for ; excess > 0; excess-- {
 		widest := -1
 		for i, w := range widths {
-			if !g.alignRight[i] && w > max(minCellWidth, Columns(g.header[i])) && (widest < 0 || w > widths[widest]) {
+			if !g.alignRight[i] &&
+				w > max(minCellWidth, Columns(g.header[i])) &&
+				(widest < 0 || w > widths[widest]) {
 				widest = i
 			}
 		}

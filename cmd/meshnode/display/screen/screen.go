@@ -52,7 +52,10 @@ func replaceUnprintable(text, allowed string) string {
 // isPrintable reports whether r is visible or a space. The zero-width joiners are allowed because some scripts need them.
 func isPrintable(r rune) bool {
 	const nonJoiner, joiner = '\u200c', '\u200d'
-	return unicode.IsPrint(r) || unicode.Is(unicode.Zs, r) || r == joiner || r == nonJoiner
+	return unicode.IsPrint(r) ||
+		unicode.Is(unicode.Zs, r) ||
+		r == joiner ||
+		r == nonJoiner
 }
 
 // JSON replaces unprintable characters in encoded JSON with \u escapes. The decoded value is unchanged.

@@ -45,7 +45,11 @@ func FuzzShown(f *testing.F) {
 			"coloured": strings.ReplaceAll(sgr.ReplaceAllString(ColouredLine(text), ""), "\t", ""),
 			"drawn":    strings.NewReplacer("\n", "", "\t", "").Replace(sgr.ReplaceAllString(ColouredText(text), ""))} {
 			for _, r := range got {
-				if r < ' ' || r >= 0x7f && r < 0xa0 || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 || r == 0x2028 {
+				if r < ' ' ||
+					(r >= 0x7f && r < 0xa0) ||
+					(r >= 0x202a && r <= 0x202e) ||
+					(r >= 0x2066 && r <= 0x2069) ||
+					r == 0x2028 {
 					t.Errorf("%s: %q from %q", what, got, text)
 				}
 			}

@@ -112,7 +112,7 @@ func (v *View) drawEventsHint() screenLine {
 // drawRoutes renders the routes that matter most in at most height lines, or in one if that is too little for a table.
 func (v *View) drawRoutes(height int) []screenLine {
 	const frame = 2 // an empty line and the header
-	if len(v.Routes) == 0 || v.app == "" && v.tab != tabApps {
+	if len(v.Routes) == 0 || (v.app == "" && v.tab != tabApps) {
 		return nil
 	}
 	command := fmt.Sprintf("meshnode routes %s -all", api.ShellQuote(v.Routes[0].App))

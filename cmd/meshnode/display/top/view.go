@@ -96,7 +96,7 @@ func truncateEnd(text string, width int) string {
 func (v *View) drawFindings(height int, all bool) (lines []screenLine) {
 	findings := slices.DeleteFunc(slices.Clone(v.Status.Warnings), func(w api.Warning) bool {
 		isOfAnotherApp := v.app != "" && w.App != "" && w.App != v.app // the loss of a server concerns every app
-		return isOfAnotherApp || !all && w.Severity == api.SeverityNote
+		return isOfAnotherApp || (!all && w.Severity == api.SeverityNote)
 	})
 	if len(findings) == 0 {
 		return []screenLine{v.drawVerdict()}

@@ -140,7 +140,9 @@ func planNftables(a Access, chains string) (r Rules, err error) {
 	for _, item := range list.Nftables {
 		for _, peer := range a.Peers {
 			switch c, family := item.Chain, byIPVersion(peer, "ip", "ip6"); {
-			case c.Hook != "input" || c.Type != "filter" || c.Family != "inet" && c.Family != family:
+			case c.Hook != "input" ||
+				c.Type != "filter" ||
+				(c.Family != "inet" && c.Family != family):
 			case c.Table == "filter" && c.Name == "INPUT" && c.Family == family: // the chain managed by iptables
 				one := Access{Peers: []netip.Addr{peer}, PeerPort: a.PeerPort, LastPort: a.LastPort}
 				r.Commands = append(r.Commands, planIptables(one).Commands...)

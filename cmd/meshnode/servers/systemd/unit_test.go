@@ -72,7 +72,11 @@ func TestUnitRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Node != "n1" || s.Zone != "z" || s.DataDir != "/my data" || !slices.Equal(s.Join, []string{"a:7946"}) || s.Tags["x"] != `50%$A "b" \c` {
+	if s.Node != "n1" ||
+		s.Zone != "z" ||
+		s.DataDir != "/my data" ||
+		!slices.Equal(s.Join, []string{"a:7946"}) ||
+		s.Tags["x"] != `50%$A "b" \c` {
 		t.Errorf("read %+v", s)
 	}
 	if flags, _, _ := (Files{UnitDir: t.TempDir()}).ReadConfig(); flags != nil {

@@ -138,7 +138,7 @@ func readAsViewer(t *testing.T, n *lab.Node, certificate string, shown map[strin
 		"describe -json shop", "env shop", "releases -json shop", "list -json", "routes -json shop"} {
 		args := append(strings.Fields(command), "-addr", n.IP+":7946", "-cert", certificate)
 		out, err := n.Command(lab.Binary(t), args...).CombinedOutput()
-		if len(out) == 0 && err != nil || strings.Contains(string(out), "meshnode: ") {
+		if (len(out) == 0 && err != nil) || strings.Contains(string(out), "meshnode: ") {
 			t.Errorf("%s: %v\n%s", command, err, out)
 		}
 		shown[command+" on "+n.Name] = string(out)

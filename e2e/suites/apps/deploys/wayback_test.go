@@ -76,7 +76,10 @@ func TestTwoReleasesAreSpokenOf(t *testing.T) {
 	nodes := l.Cluster()
 	first, second, _, release := startFlaky(t, nodes, 1000)
 	r := nodes[0].Run("start", release("V=2", "BREAK_ON="+second.Name)...)
-	if r.Code != 2 || !strings.Contains(r.Err, "release 2 is refused") || !strings.Contains(r.Err, "release 1 does not start again") || strings.Contains(r.Err, "goes on everywhere") {
+	if r.Code != 2 ||
+		!strings.Contains(r.Err, "release 2 is refused") ||
+		!strings.Contains(r.Err, "release 1 does not start again") ||
+		strings.Contains(r.Err, "goes on everywhere") {
 		t.Errorf("exit %d:\n%s", r.Code, r.Err)
 	}
 	mixed := fmt.Sprintf("web runs in several releases:\n  1 on %s\n  2 on %s\n", strings.Join(namesExcept(nodes, first), ", "), first.Name)

@@ -167,7 +167,10 @@ func (s *shop) expectOwnResponses(t *testing.T, n *lab.Node) {
 		if r.status == 0 || r.status > http.StatusInternalServerError {
 			continue // under faults; no page has reached anybody
 		}
-		if r.status != c.status || !strings.Contains(r.body, c.text) || r.isFromNode() || r.header.Get("Meshnode-Cache") != "" {
+		if r.status != c.status ||
+			!strings.Contains(r.body, c.text) ||
+			r.isFromNode() ||
+			r.header.Get("Meshnode-Cache") != "" {
 			t.Errorf("%s%s with %s: %d %v %.60q", n.Name, c.path, c.header, r.status, r.header, r.body)
 		}
 	}
@@ -209,7 +212,7 @@ func (s *shop) checkStalePage(t *testing.T) {
 		s.expectEverywhere(t, "/"+name, before)
 		s.write(t, name, "broken")
 		s.send(t, http.MethodPost, s.nodes[0].URL(80, "/api/edit?profile=max&tag="+name), nil)
-		if got := s.readEverywhere(t, "/"+name); got[before] == 0 || name == "tag" && len(got) > 1 {
+		if got := s.readEverywhere(t, "/"+name); got[before] == 0 || (name == "tag" && len(got) > 1) {
 			t.Errorf("/%s while it cannot be renewed: %v", name, got)
 		}
 		s.write(t, name, fmt.Sprint(after))

@@ -138,13 +138,13 @@ func readPrivateFiles(t *testing.T, dir string, f frontEnd) map[string]string {
 func expectNotServed(s *shop, n *lab.Node, f frontEnd, private map[string]string) (requests int) {
 	s.T.Helper()
 	for name, text := range private {
-		if _, err := os.Stat(filepath.Join(s.Dir, name)); err == nil && strings.HasPrefix(name, f.public+"/") || text == "" {
+		if _, err := os.Stat(filepath.Join(s.Dir, name)); (err == nil && strings.HasPrefix(name, f.public+"/")) || text == "" {
 			continue
 		}
 		for rest, more := name, true; more; _, rest, more = strings.Cut(rest, "/") {
 			for _, prefix := range []string{"/", f.prefix, f.prefix + "../"} {
 				path := (&url.URL{Path: prefix + rest}).EscapedPath()
-				if a := s.get(n, path); a.status == 0 || a.status == http.StatusOK && a.body == text {
+				if a := s.get(n, path); a.status == 0 || (a.status == http.StatusOK && a.body == text) {
 					s.T.Errorf("%s: status %d for %s", path, a.status, name)
 				}
 				requests++

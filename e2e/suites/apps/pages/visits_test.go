@@ -108,7 +108,7 @@ func TestNoVisitBreaks(t *testing.T) {
 				lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(int(visits.Load()-from), 25) })
 			}
 			rounds := 0
-			for ; rounds == 0 || suite.Full() && visits.Load() < 3000; rounds++ {
+			for ; rounds == 0 || (suite.Full() && visits.Load() < 3000); rounds++ {
 				version := func(name string) string { return fmt.Sprint(rounds, "-", name) }
 				s.release(version("deploy"))
 				s.release(version("promoted"), "-canary", "10%")

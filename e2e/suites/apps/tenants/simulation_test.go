@@ -275,7 +275,7 @@ func (c *simulation) restore() string {
 
 func (c *simulation) serversOf(app spec.App) []string {
 	return slices.DeleteFunc(c.Servers(), func(node string) bool {
-		return app.Placement.Total > 0 && app.Placed[node] == 0 || !app.Placement.Allows(node, "", nil)
+		return (app.Placement.Total > 0 && app.Placed[node] == 0) || !app.Placement.Allows(node, "", nil)
 	})
 }
 

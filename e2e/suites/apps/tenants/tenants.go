@@ -130,7 +130,7 @@ func (r *run) commandArgs(name string, app App, apps []App, i int) []string {
 	}
 	args := []string{"delete"}
 	for _, other := range apps {
-		if other.Name == app.Name || other.Project == app.Project && i%2 == 0 {
+		if other.Name == app.Name || (other.Project == app.Project && i%2 == 0) {
 			args = append(args, qualified(other))
 		}
 	}

@@ -84,7 +84,11 @@ func TestNoisyDayReversesRarely(t *testing.T) {
 		}
 		_, _ = in.Close(), job.Wait()
 		t.Logf("seed %d: %d reversals, at most %d temporary servers, %d at midnight", seed, reversals, peak, running)
-		if reversals > 4 || peak < 8 || peak > 12 || running > 0 || overloaded > 0 {
+		if reversals > 4 ||
+			peak < 8 ||
+			peak > 12 ||
+			running > 0 ||
+			overloaded > 0 {
 			t.Errorf("want at most four reversals, 8 to 12 servers at noon and none at night; %d steps were above 90 %%", overloaded)
 		}
 	}

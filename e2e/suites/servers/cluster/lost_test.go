@@ -43,7 +43,10 @@ func TestRemovedServerWithAFormerKeyStartsNothing(t *testing.T) {
 	nodes[2].Restart()
 	lab.Eventually(t, time.Minute, func() error { // a server without a leader starts its apps after 6 s
 		status, err := nodes[2].Status()
-		if err != nil || status.Members[0].Uptime < 9 || status.Warnings[0].Code != "server_shut_out" || status.Apps[0].Ready > 0 {
+		if err != nil ||
+			status.Members[0].Uptime < 9 ||
+			status.Warnings[0].Code != "server_shut_out" ||
+			status.Apps[0].Ready > 0 {
 			return fmt.Errorf("%+v: %w", status, err)
 		}
 		return nil

@@ -119,7 +119,8 @@ func isDocumented(page, metric, help string) bool {
 	isAlias := strings.Contains(help, "Deprecated")
 	return slices.ContainsFunc(metricName.FindAllStringSubmatch(page, -1), func(match []string) bool {
 		prefix, isFamily := strings.CutSuffix(match[1], "*")
-		return metric == match[1] || isFamily && !isAlias && strings.HasPrefix(metric, prefix)
+		return metric == match[1] ||
+			(isFamily && !isAlias && strings.HasPrefix(metric, prefix))
 	})
 }
 

@@ -261,7 +261,10 @@ func TestService(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := n.Must("upgrade", n.Program)
-	if now := n.Inner(); now == inner || now == 0 || n.PID() != keeper || !strings.Contains(r.Out, n.Program) {
+	if now := n.Inner(); now == inner ||
+		now == 0 ||
+		n.PID() != keeper ||
+		!strings.Contains(r.Out, n.Program) {
 		t.Errorf("node %d and %d: %s", inner, now, r.Out)
 	}
 	heard("READY=1")

@@ -43,7 +43,7 @@ func TestDrainGoesOnInTheNextNodeProcess(t *testing.T) {
 		lab.Eventually(t, 20*time.Second, func() error {
 			workers, err := n.Workers()
 			if err == nil && !slices.ContainsFunc(workers, func(w api.WorkerStatus) bool {
-				return w.Status == "draining" || w.Status == api.WorkerReady && w.PID != old
+				return w.Status == "draining" || (w.Status == api.WorkerReady && w.PID != old)
 			}) {
 				err = fmt.Errorf("after %s no worker drains: %+v", c.command, workers)
 			}

@@ -43,7 +43,9 @@ func (s *singleton) awaitRunning(after int64) (*lab.Node, suite.Lifetime) {
 	var now suite.Lifetime
 	lab.Eventually(s.t, 60*time.Second, func() error {
 		running := suite.ReadRunning(s.t, s.recordDir)
-		if len(running) != 1 || running[0].Began <= after || s.pinned && running[0].Node != s.nodes[s.pinnedTo].Name {
+		if len(running) != 1 ||
+			running[0].Began <= after ||
+			(s.pinned && running[0].Node != s.nodes[s.pinnedTo].Name) {
 			return fmt.Errorf("%s runs as %+v", s.name, running)
 		}
 		now = running[0]

@@ -128,7 +128,7 @@ func TestUpgradeLosesNothing(t *testing.T) {
 		nodePID := n.Inner()
 		r := n.Must("upgrade", fixture.Another(t, "meshnode-next"))
 		t.Log(strings.TrimSpace(r.Out))
-		if !strings.Contains(r.Out, "meshnode-next") || n.Inner() == nodePID && len(nodePIDs(n)) < 2 {
+		if !strings.Contains(r.Out, "meshnode-next") || (n.Inner() == nodePID && len(nodePIDs(n)) < 2) {
 			t.Errorf("it is not the new binary: %s", r.Out)
 		}
 		if k := nodePIDs(n); len(k) != 2 {
@@ -214,7 +214,7 @@ func TestBrokenBinariesAreRefused(t *testing.T) {
 			line = line[i+1:]
 		}
 		t.Logf("%s: exit %d: %s", name, r.Code, line)
-		if r.Code != 2 || !strings.Contains(line, path) && !strings.Contains(r.Err, path) {
+		if r.Code != 2 || (!strings.Contains(line, path) && !strings.Contains(r.Err, path)) {
 			t.Errorf("%s: exit %d: %s", name, r.Code, r.Err)
 		}
 	}

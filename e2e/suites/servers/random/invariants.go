@@ -141,7 +141,8 @@ func (w *world) checkApps(s api.Status) error {
 			return fmt.Errorf("%s is being rolled out", a.App)
 		case a.Stopped != want.stopped:
 			return fmt.Errorf("%s: stopped is %v", a.App, a.Stopped)
-		case serves && (a.Workers != w.wantedWorkers(a.App) || a.Ready+a.Ended != a.Workers), !serves && a.Ready > 0:
+		case serves &&
+			(a.Workers != w.wantedWorkers(a.App) || a.Ready+a.Ended != a.Workers), !serves && a.Ready > 0:
 			return fmt.Errorf("%s has %d workers ready, %d ended, wants %d; right is %d", a.App, a.Ready, a.Ended, a.Workers,
 				w.wantedWorkers(a.App))
 		}
@@ -228,7 +229,8 @@ func (w *world) isExplained(warning api.Warning) bool {
 			return true
 		}
 		return strings.Contains(warning.What, "workers failed") && slices.ContainsFunc(w.history, func(d stepRecord) bool {
-			return d.Do == "kill-worker" && d.On == warning.App || d.Fault == "kill-worker" && d.At == warning.App
+			return (d.Do == "kill-worker" && d.On == warning.App) ||
+				(d.Fault == "kill-worker" && d.At == warning.App)
 		})
 	}
 	return false

@@ -102,7 +102,7 @@ func emptyServer(w *world, target string, _ *lab.Node) error {
 // checkFailuresAreNamed requires a finding for each app that lacks its server, or whose clients have been failing for maxSilence.
 func (w *world) checkFailuresAreNamed(s api.Status) error {
 	for name, a := range w.want.apps {
-		fails := !a.stopped && !slices.Contains(w.want.serving(), name) || w.clients.hasFailedFor(name, maxSilence)
+		fails := (!a.stopped && !slices.Contains(w.want.serving(), name)) || w.clients.hasFailedFor(name, maxSilence)
 		if fails && !slices.ContainsFunc(s.Warnings, func(f api.Warning) bool { return f.App == name && f.Severity != api.SeverityNote }) {
 			return fmt.Errorf("%s fails, and no finding names it%s", name, w.clients.describeLastLoss(name))
 		}

@@ -75,11 +75,15 @@ func checkJobOnTime(f feature, all []workerStart) error {
 func (w *world) checkJobNotRepeated(f feature, all []workerStart) error {
 	for i := 1; i < len(all); i++ {
 		first, again := all[i-1].at, all[i].at
-		if again.Truncate(f.jobInterval).Equal(first.Truncate(f.jobInterval)) && !slices.ContainsFunc(w.history, func(d stepRecord) bool {
-			o, _ := findOperation(d.Do)
-			return d.begun.Before(again) && (d.settled.IsZero() || d.settled.After(first.Add(-f.jobInterval))) &&
-				(slices.Contains(groupMembers(d.On), f.name) || d.At == f.name || o.outage)
-		}) && len(w.history) > 0 && w.history[0].begun.Before(first) && !w.lostQuorumSince(first) {
+		if again.Truncate(f.jobInterval).Equal(first.Truncate(f.jobInterval)) &&
+			!slices.ContainsFunc(w.history, func(d stepRecord) bool {
+				o, _ := findOperation(d.Do)
+				return d.begun.Before(again) && (d.settled.IsZero() || d.settled.After(first.Add(-f.jobInterval))) &&
+					(slices.Contains(groupMembers(d.On), f.name) || d.At == f.name || o.outage)
+			}) &&
+			len(w.history) > 0 &&
+			w.history[0].begun.Before(first) &&
+			!w.lostQuorumSince(first) {
 			return fmt.Errorf("%s ran twice for one time of its clock: %+v", f.name, all[i-1:i+1])
 		}
 	}

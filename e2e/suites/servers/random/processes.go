@@ -30,7 +30,10 @@ func (w *world) checkProcesses(name string, workers []api.WorkerStatus) error {
 		for ancestor > 1 && !slices.Contains(workerPIDs, ancestor) {
 			ancestor = parentPID(ancestor)
 		}
-		if ancestor <= 1 && pid != n.PID() && pid != n.Inner() && !w.isPreviousBinary(name, pid) {
+		if ancestor <= 1 &&
+			pid != n.PID() &&
+			pid != n.Inner() &&
+			!w.isPreviousBinary(name, pid) {
 			return fmt.Errorf("process %d on %s is no worker's: %s%s", pid, name, commandLine(pid), listSockets(n, pid))
 		}
 	}
@@ -45,7 +48,8 @@ const lingerTimeout = connLifetime + 37*time.Second
 func (w *world) isPreviousBinary(name string, pid int) bool {
 	return strings.Contains(commandLine(pid), " -data-dir "+w.nodes[name].Dir+" ") &&
 		slices.ContainsFunc(w.history, func(d stepRecord) bool {
-			isUpgrade := d.Do == "upgrade" && d.On == name || d.Fault == "upgrade" && d.At == name
+			isUpgrade := (d.Do == "upgrade" && d.On == name) ||
+				(d.Fault == "upgrade" && d.At == name)
 			return isUpgrade && time.Since(d.begun) < lingerTimeout
 		})
 }

@@ -82,7 +82,9 @@ func (s *state) canLoseServer() bool { return len(s.serversIn(down)) == 0 && len
 func (s *state) serving() []string {
 	var out []string
 	for _, f := range features() {
-		if a, exists := s.apps[f.name]; exists && !a.stopped && (f.pinnedTo == "" || s.servers[f.pinnedTo] == up) {
+		if a, exists := s.apps[f.name]; exists &&
+			!a.stopped &&
+			(f.pinnedTo == "" || s.servers[f.pinnedTo] == up) {
 			out = append(out, f.name)
 		}
 	}

@@ -36,7 +36,10 @@ func Parse(text string) ([]Step, error) {
 		if len(f) == 0 {
 			continue
 		}
-		if len(f) < 3 || len(f) > 4 || f[len(f)-2] != "by" || len(at) != 0 && len(at) != 2 {
+		if len(f) < 3 ||
+			len(f) > 4 ||
+			f[len(f)-2] != "by" ||
+			(len(at) != 0 && len(at) != 2) {
 			return nil, fmt.Errorf("%q is not like %q", strings.TrimSpace(line), "reload web by h2 while kill-node h3")
 		}
 		s := Step{Do: f[0], By: f[len(f)-1]}

@@ -27,7 +27,8 @@ func TestProjectsStayApart(t *testing.T) {
 	if suite.Full() || *seed != 0 {
 		steps = longSequence
 	}
-	for begun, first := time.Now(), true; first || suite.Full() && time.Since(begun) < *duration/6 && !t.Failed(); first = false {
+	for begun, first := time.Now(), true; first ||
+		(suite.Full() && time.Since(begun) < *duration/6 && !t.Failed()); first = false {
 		t.Run(fmt.Sprint("seed ", next), func(t *testing.T) {
 			c := &tenantCluster{t: t, lab: lab.New(t, 3), dir: lab.AppDir(t)}
 			c.AddServer()
@@ -139,7 +140,9 @@ func (c *tenantCluster) Apps() (apps []tenants.App) {
 	lab.Eventually(c.t, time.Minute, func() (err error) { // a new server starts its workers by itself
 		status, err = c.nodes[0].Status()
 		for _, a := range status.Apps {
-			if !a.Stopped && a.Step == "" && (a.Ready != a.Workers || a.Ready == 0) {
+			if !a.Stopped &&
+				a.Step == "" &&
+				(a.Ready != a.Workers || a.Ready == 0) {
 				return fmt.Errorf("%s has %d of %d workers", a.App, a.Ready, a.Workers)
 			}
 		}

@@ -138,8 +138,13 @@ func (c *configuration) compare(t *testing.T, l *lab.Lab, notes []string) (reque
 		requests++
 		want, got := nginx.send(r), node.send(r)
 		got.servedBy = strings.TrimPrefix(got.servedBy, c.dir)
-		served, loggedIn = served || want.class == 2, loggedIn || want.class == 2 && r.user
-		exposed := want.class == 4 && want.servedBy == "" && got.servedBy != "" && got.class == 2 && (want.status != 404 || c.hides) &&
+		served, loggedIn = served ||
+			want.class == 2, loggedIn || (want.class == 2 && r.user)
+		exposed := want.class == 4 &&
+			want.servedBy == "" &&
+			got.servedBy != "" &&
+			got.class == 2 &&
+			(want.status != 404 || c.hides) &&
 			want.status != 400
 		diff := c.difference(r, want, got)
 		if diff == "" {
@@ -147,9 +152,9 @@ func (c *configuration) compare(t *testing.T, l *lab.Lab, notes []string) (reque
 		}
 		differed++
 		explained := slices.ContainsFunc(notes, func(n string) bool { return explainsDifference(n, c.withEffectiveHost(r), diff) }) ||
-			c.closed && got.class >= 4 ||
-			(got.status == 401 || got.status == 403) && unusualSpelling.MatchString(r.path) &&
-				strings.Contains(strings.Join(notes, ""), "other spellings")
+			(c.closed && got.class >= 4) ||
+			((got.status == 401 || got.status == 403) && unusualSpelling.MatchString(r.path) &&
+				strings.Contains(strings.Join(notes, ""), "other spellings"))
 		if explained && !exposed {
 			continue
 		}
@@ -187,8 +192,10 @@ func explainsDifference(note string, r request, diff string) bool {
 		}
 	}
 	field, isField := strings.CutPrefix(diff, "field ")
-	return isField && strings.Contains(strings.ToLower(text), strings.ToLower(field)) ||
-		strings.Contains(text, "unknown host") && r.host == unknownHost || strings.Contains(text, "plain HTTP requests") && !r.secure ||
-		strings.Contains(text, "dotfiles are not served") && filesDiffer(r.path) ||
-		strings.Contains(text, r.host) || r.method != "GET" && strings.Contains(text, r.method)
+	return (isField && strings.Contains(strings.ToLower(text), strings.ToLower(field))) ||
+		(strings.Contains(text, "unknown host") && r.host == unknownHost) ||
+		(strings.Contains(text, "plain HTTP requests") && !r.secure) ||
+		(strings.Contains(text, "dotfiles are not served") && filesDiffer(r.path)) ||
+		strings.Contains(text, r.host) ||
+		(r.method != "GET" && strings.Contains(text, r.method))
 }

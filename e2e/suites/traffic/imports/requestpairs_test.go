@@ -25,7 +25,11 @@ func (c *configuration) requests() (all []request) {
 	}
 	var named []string
 	for _, m := range locationLine.FindAllStringSubmatch(c.text, -1) {
-		if p := strings.TrimRight(m[2], "/"); !strings.HasPrefix(m[1], "~") && strings.HasPrefix(p, "/") && !strings.HasSuffix(p, "0x.html") && !slices.Contains(named, p) && p != "/.well-known/acme-challenge" {
+		if p := strings.TrimRight(m[2], "/"); !strings.HasPrefix(m[1], "~") &&
+			strings.HasPrefix(p, "/") &&
+			!strings.HasSuffix(p, "0x.html") &&
+			!slices.Contains(named, p) &&
+			p != "/.well-known/acme-challenge" {
 			named = append(named, p)
 		}
 	}
@@ -47,7 +51,9 @@ func (c *configuration) requests() (all []request) {
 				for _, u := range users {
 					for j, p := range paths {
 						// all paths from two clients, some from all
-						if (k == 0 || k == 3) && i == 0 || j < 4 || j >= 13 && i == 0 && strings.Contains(c.text, "allow") {
+						if ((k == 0 || k == 3) && i == 0) ||
+							j < 4 ||
+							(j >= 13 && i == 0 && strings.Contains(c.text, "allow")) {
 							all = append(all, request{"GET", h, p, from, s, u})
 						}
 					}
@@ -100,8 +106,13 @@ func (c *configuration) difference(r request, want, got response) string {
 		name := strings.ToLower(m[1])
 		isSet := want.requestHeaders[name] != "" || got.requestHeaders[name] == forged // in this location
 		// by default NGINX sends the upstream's address as Host
-		ignored := name == "connection" || name == "upgrade" || name == "host" && got.requestHeaders[name] == r.host
-		if want.servedBy != "" && isSet && !ignored && want.requestHeaders[name] != got.requestHeaders[name] {
+		ignored := name == "connection" ||
+			name == "upgrade" ||
+			(name == "host" && got.requestHeaders[name] == r.host)
+		if want.servedBy != "" &&
+			isSet &&
+			!ignored &&
+			want.requestHeaders[name] != got.requestHeaders[name] {
 			return "field " + m[1]
 		}
 	}

@@ -90,7 +90,10 @@ func TestDirectives(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal([]byte(strings.TrimPrefix(got, "200 ")), &app)
 	}
-	if err != nil || app.Headers["x-tenant"] != "eu" || app.Headers["accept-encoding"] != "" || app.Headers["x-forwarded-prefix"] != "/api" {
+	if err != nil ||
+		app.Headers["x-tenant"] != "eu" ||
+		app.Headers["accept-encoding"] != "" ||
+		app.Headers["x-forwarded-prefix"] != "/api" {
 		t.Errorf("the app was told %s, %v", got, err)
 	}
 

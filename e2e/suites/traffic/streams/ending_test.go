@@ -82,7 +82,9 @@ func TestClientsReconnectOnceAndLoseNoMessage(t *testing.T) {
 		for protocol, c := range crowds {
 			awaitClients(t, c, step.remains)
 			got := c.Measure(begun, time.Now())
-			if got.Abrupt > 0 || got.MostReconnects > 1 || c == plain && (got.Reconnects == 0 || got.Peak > 0.6) {
+			if got.Abrupt > 0 ||
+				got.MostReconnects > 1 ||
+				(c == plain && (got.Reconnects == 0 || got.Peak > 0.6)) {
 				t.Errorf("%s, %s: %s", step.name, protocol, got)
 			}
 		}

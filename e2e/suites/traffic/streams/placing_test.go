@@ -63,7 +63,7 @@ func TestStreamsMoveToANewServer(t *testing.T) {
 	pids := suite.Pids(t, s.nodes[0])
 	awaitBacklog(t, c)
 	got := c.Measure(begun, time.Now())
-	if got.Reconnects > 0 || suite.Full() && got.Pages < 0.9 { // a limit on speed needs an idle machine
+	if got.Reconnects > 0 || (suite.Full() && got.Pages < 0.9) { // a limit on speed needs an idle machine
 		t.Errorf("while there is no room elsewhere: %s", got)
 	}
 	lab.Eventually(t, patience, func() error {

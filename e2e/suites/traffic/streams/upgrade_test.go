@@ -24,7 +24,10 @@ func TestDeployAfterAnUpgradeEndsTheStreamsOfTheFormerProcess(t *testing.T) {
 	expectCutBetweenEvents(t, events)
 	awaitClients(t, c, func(w lab.Answer) bool { return !oldPIDs[w.PID] })
 	early, all := c.Measure(begun, upgraded), c.Measure(begun, time.Now())
-	if early.Reconnects > 0 || all.Abrupt > 0 || all.MostReconnects != 1 || strings.Contains(said, "cut") {
+	if early.Reconnects > 0 ||
+		all.Abrupt > 0 ||
+		all.MostReconnects != 1 ||
+		strings.Contains(said, "cut") {
 		t.Errorf("in the upgrade: %s; in all: %s; reload says: %s", early, all, said)
 	}
 }

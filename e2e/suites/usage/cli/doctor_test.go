@@ -138,7 +138,11 @@ func expectFindings(t *testing.T, d api.Diagnosis, want []api.Check) {
 		}
 	}
 	for i, w := range want {
-		if i < len(got) && (got[i].Subject != w.Subject || got[i].Node != w.Node || !strings.Contains(got[i].What, w.What) || !strings.Contains(got[i].Remedy, w.Remedy)) {
+		if i < len(got) &&
+			(got[i].Subject != w.Subject ||
+				got[i].Node != w.Node ||
+				!strings.Contains(got[i].What, w.What) ||
+				!strings.Contains(got[i].Remedy, w.Remedy)) {
 			t.Errorf("found %+v, want %+v", got[i], w)
 		}
 	}

@@ -69,7 +69,9 @@ func TestSetupOfTests(t *testing.T) {
 			t.Errorf("as user %s: %v", c.user, err)
 		}
 		calls, _ := os.ReadFile(aptLog) // absent if apt-get was not called
-		if !strings.HasPrefix(string(calls), c.calls) || c.calls == "" && len(calls) > 0 || c.calls != "" && !strings.Contains(string(calls), " gcc") {
+		if !strings.HasPrefix(string(calls), c.calls) ||
+			(c.calls == "" && len(calls) > 0) ||
+			(c.calls != "" && !strings.Contains(string(calls), " gcc")) {
 			t.Errorf("as user %s: apt-get was asked for %q", c.user, calls)
 		}
 		for _, want := range []string{"the race detector", "Node.js"} {

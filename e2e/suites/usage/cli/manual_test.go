@@ -98,7 +98,7 @@ func findEntry(command string) string {
 	for _, entries := range testedElsewhere {
 		for _, entry := range entries {
 			start, isShortened := strings.CutSuffix(entry, " ...")
-			if command == entry || isShortened && strings.HasPrefix(command, start) {
+			if command == entry || (isShortened && strings.HasPrefix(command, start)) {
 				return entry
 			}
 		}
@@ -132,7 +132,10 @@ func readManualTasks(t *testing.T) (tasks []manualTask) {
 			t.Fatal(err)
 		}
 		name := filepath.Base(page)
-		if slices.Contains(manual.ServicePages, name) || isTutorial(name) || name == "databases.md" || name == "replicas.md" {
+		if slices.Contains(manual.ServicePages, name) ||
+			isTutorial(name) ||
+			name == "databases.md" ||
+			name == "replicas.md" {
 			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and the suite tutorial follow these pages
 		}
 		for _, section := range manualHeading.Split(string(text), -1) {

@@ -19,7 +19,10 @@ func TestCapacityIsInAllViews(t *testing.T) {
 	c.startLoad(3000, 20, "/?compute=10")
 	n := c.nodes[1]
 	lab.Eventually(t, time.Minute, func() error {
-		if s, err := n.Status(); err != nil || s.Capacity == nil || s.Capacity.Used < 0.18 || s.Capacity.Servers != 2 {
+		if s, err := n.Status(); err != nil ||
+			s.Capacity == nil ||
+			s.Capacity.Used < 0.18 ||
+			s.Capacity.Servers != 2 {
 			return fmt.Errorf("want 0.2 cores in use on two servers: %+v, %w", s.Capacity, err)
 		}
 		return nil

@@ -233,7 +233,7 @@ func (s scenario) run(t *testing.T) {
 	page, browser := c.startDashboard(last)
 	c.awaitSeconds(l, 30)
 	var times []time.Duration
-	for run := 0; run == 0 || suite.Full() && run < *runs; run++ {
+	for run := 0; run == 0 || (suite.Full() && run < *runs); run++ {
 		begun := time.Now()
 		setFault(true)
 		m := c.awaitMessage(api.FindingSlow, 2*run+1, "started")

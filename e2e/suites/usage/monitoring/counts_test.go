@@ -38,7 +38,12 @@ func TestRequestsAreCountedOnce(t *testing.T) {
 	lab.Eventually(t, 30*time.Second, func() error {
 		status, err := n.Status()
 		for _, a := range status.Apps {
-			if r := a.Requests; r == nil || r.Total < 41 || r.Failed < 10 || r.P50 < 0.016 || r.Worker < 0.015 || a.Memory == 0 {
+			if r := a.Requests; r == nil ||
+				r.Total < 41 ||
+				r.Failed < 10 ||
+				r.P50 < 0.016 ||
+				r.Worker < 0.015 ||
+				a.Memory == 0 {
 				return fmt.Errorf("%s: %+v", a.App, r)
 			}
 		}

@@ -84,13 +84,18 @@ func ListGroups(leaders []int) map[int][]int {
 func Ending(pid int) bool {
 	const exiting = 0x4 // PF_EXITING, which is set before the process's connections are closed
 	stat := Stat(pid)
-	return stat.PID == 0 || stat.State == "Z" || stat.State == "X" || stat.Flags&exiting != 0
+	return stat.PID == 0 ||
+		stat.State == "Z" ||
+		stat.State == "X" ||
+		stat.Flags&exiting != 0
 }
 
 // hasExited also checks the thread count, because a process shows as a zombie as soon as its main thread exits.
 func hasExited(pid int) bool {
 	stat := Stat(pid)
-	return stat.PID == 0 || stat.State == "X" || stat.State == "Z" && stat.NumThreads == 1
+	return stat.PID == 0 ||
+		stat.State == "X" ||
+		(stat.State == "Z" && stat.NumThreads == 1)
 }
 
 // Stopped reports whether a process is stopped, by a signal or a debugger.

@@ -79,7 +79,10 @@ func TestSocketsOfAGroup(t *testing.T) {
 
 func TestStoppedAndEnding(t *testing.T) {
 	pid := startSleeper(t, 0)
-	if Stopped(pid) || Ending(pid) || !Ending(-1) || Stopped(-1) {
+	if Stopped(pid) ||
+		Ending(pid) ||
+		!Ending(-1) ||
+		Stopped(-1) {
 		t.Error("want a live process to be neither stopped nor ending, and a missing one only ending")
 	}
 	for _, c := range []struct {

@@ -65,7 +65,7 @@ func TestFilesComeBackAsTheyWere(t *testing.T) {
 		original, _ := os.Lstat(filepath.Join(from, name))
 		restored, err := os.Lstat(filepath.Join(to, "shop", name))
 		if err != nil || restored.Mode() != original.Mode() ||
-			restored.Mode().IsRegular() && restored.ModTime().Unix() != original.ModTime().Unix() {
+			(restored.Mode().IsRegular() && restored.ModTime().Unix() != original.ModTime().Unix()) {
 			t.Errorf("%s was %v and is %v: %v", name, original, restored, err)
 		}
 	}

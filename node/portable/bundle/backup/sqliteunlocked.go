@@ -113,7 +113,8 @@ func (t treeWriter) passUnlocked(dir *rights.Folder, name string, m mirror, copi
 	}
 	journals := make(map[string]*os.File)
 	err = t.copyJournals(dir, name, journals)
-	if err == nil && (mayBeWriting(m.from) || hasCommitted() || hasChanged(m.from, before)) {
+	if err == nil &&
+		(mayBeWriting(m.from) || hasCommitted() || hasChanged(m.from, before)) {
 		err = errBusy
 	}
 	if err != nil {

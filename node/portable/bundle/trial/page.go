@@ -28,7 +28,7 @@ func listLinks(page []byte, address *url.URL) (links []*url.URL) {
 			target = attributes["src"]
 		}
 		isCode := tag.Data == "script" ||
-			tag.Data == "link" && (slices.Contains(roles, "stylesheet") || slices.Contains(roles, "modulepreload"))
+			(tag.Data == "link" && (slices.Contains(roles, "stylesheet") || slices.Contains(roles, "modulepreload")))
 		link, err := base.Parse(strings.ReplaceAll(target, `\`, "/")) // as browsers do
 		switch {
 		case err != nil || target == "":

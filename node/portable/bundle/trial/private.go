@@ -71,10 +71,12 @@ func contains(tree, name string) bool { return tree == "." || isWithin(name, tre
 // classifyFile returns why a file is private, or "". name is its path within the site, in lower case.
 func (s staticSite) classifyFile(name string, file bundle.File) (api.FaultKind, error) {
 	isScript, isSettings := scriptNameRE.MatchString(name), settingsNameRE.MatchString(name)
-	isSettings = isSettings || !s.IsBuilt && !isScript && settingsNameRE.MatchString(path.Base(name))
+	isSettings = isSettings ||
+		(!s.IsBuilt && !isScript && settingsNameRE.MatchString(path.Base(name)))
 	// Libraries and a build's chunks often quote or include a server's code without being one.
 	isForBrowser := isScript && !strings.Contains(name, "server.") && !strings.HasPrefix(name, "server/") &&
-		(strings.HasSuffix(name, ".min.js") || strings.Contains(name, "/") && (s.IsBuilt || file.Size > maxScannedBytes))
+		(strings.HasSuffix(name, ".min.js") ||
+			(strings.Contains(name, "/") && (s.IsBuilt || file.Size > maxScannedBytes)))
 	switch {
 	case isForBrowser || contentNameRE.MatchString(name) || path.Base(name) == "thumbs.db":
 		return "", nil
@@ -90,13 +92,18 @@ func (s staticSite) classifyFile(name string, file bundle.File) (api.FaultKind, 
 		return api.FaultDatabase, nil
 	}
 	// A build's data files are the content of its pages.
-	isData := dataNameRE.MatchString(name) && !languageDirRE.MatchString(name) && (isSettings || !s.IsBuilt)
+	isData := dataNameRE.MatchString(name) &&
+		!languageDirRE.MatchString(name) &&
+		(isSettings || !s.IsBuilt)
 	text = plaintext.ToUTF8(text)
 	switch {
-	case executableRE.Match(text) || isScript && serverCodeRE.Match(text):
+	case executableRE.Match(text) || (isScript && serverCodeRE.Match(text)):
 		return api.FaultProgram, nil
-	case isSettings && (isData || isScript) && quotedSecretRE.Match(text), isData && randomSecretRE.Match(text),
-		(isData || isScript && !s.IsBuilt) && databaseURLRE.Match(text):
+	case isSettings &&
+		(isData || isScript) &&
+		quotedSecretRE.Match(text), isData && randomSecretRE.Match(text),
+		(isData || (isScript && !s.IsBuilt)) &&
+			databaseURLRE.Match(text):
 		if !secretfile.IsPrivate(name, text) { // which no site serves
 			return api.FaultSecret, nil
 		}

@@ -14,7 +14,10 @@ type FetchFunc func(address *url.URL) (status int, location string, page []byte,
 func TryServer(ctx context.Context, address *url.URL, mount string, fetch FetchFunc) (result api.TrialResult) {
 	const maxRedirects = 5
 	load := func(target *url.URL) (links []*url.URL) {
-		for i := 0; i <= maxRedirects && ctx.Err() == nil && target.Host == address.Host && isWithin(target.Path, mount); i++ {
+		for i := 0; i <= maxRedirects &&
+			ctx.Err() == nil &&
+			target.Host == address.Host &&
+			isWithin(target.Path, mount); i++ {
 			status, location, page, err := fetch(target)
 			fault := api.TrialFault{Kind: api.FaultStatus, Path: target.Path, Status: status}
 			switch {

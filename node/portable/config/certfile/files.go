@@ -165,7 +165,7 @@ func parsePrivateKey(der []byte) (crypto.PrivateKey, bool) {
 }
 
 func (c *collector) readBinary(data []byte, name, password string) error {
-	if c.addCerts(data) == nil && len(data) > 0 || c.readPKCS7(data) == nil {
+	if (c.addCerts(data) == nil && len(data) > 0) || c.readPKCS7(data) == nil {
 		return nil
 	}
 	if key, ok := parsePrivateKey(data); ok {

@@ -47,7 +47,8 @@ func TestReadFilesFindsThePair(t *testing.T) {
 		{cert, "", "", "b is neither"},
 	} {
 		chain, got, err := ReadFiles([]File{{"a", []byte(tt.first)}, {"b", []byte(tt.second)}}, tt.password)
-		if !strings.Contains(fmt.Sprint(err), tt.problem) || tt.problem == "" && (chain != cert || got != private) {
+		if !strings.Contains(fmt.Sprint(err), tt.problem) ||
+			(tt.problem == "" && (chain != cert || got != private)) {
 			t.Errorf("case %d: got %q, %v, want the pair or %q", i, chain, err, tt.problem)
 		}
 	}

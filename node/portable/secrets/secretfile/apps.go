@@ -87,7 +87,7 @@ func visitCost(tree any) int {
 func (w *walker) anyObject(tree any, test func(object) bool) (found bool) {
 	w.forEach(tree, func(item any) {
 		o, ok := item.(object)
-		found = found || ok && test(o)
+		found = found || (ok && test(o))
 	})
 	return found
 }
@@ -104,8 +104,10 @@ func inspectData(tree any) findings {
 func inspectScript(m module, loadable bool) findings {
 	var w walker
 	hasApps := w.anyObject(m.exports, func(o object) bool { _, ok := o["apps"]; return ok })
-	isApp := w.isAppFile(m.exports) || loadable && hasApps && w.anyObject(m.objects, hasProgram) ||
-		(hasApps || loadable && m.hasExports) && w.anyObject(m.objects, w.isApp)
+	isApp := w.isAppFile(m.exports) ||
+		(loadable && hasApps && w.anyObject(m.objects, hasProgram)) ||
+		((hasApps || (loadable && m.hasExports)) &&
+			w.anyObject(m.objects, w.isApp))
 	w.collectSecrets(m.exports, isApp)
 	if isApp || loadable {
 		w.collectSecrets(m.objects, isApp)
@@ -124,7 +126,8 @@ func (w *walker) isAppFile(tree any) bool {
 // isAppList reports whether the value of an "apps" key holds apps. An object there may be one app, or just part of a translation file.
 func (w *walker) isAppList(tree any) bool {
 	if o, ok := tree.(object); ok {
-		return w.isApp(o) || hasProgram(o) && w.countKnownKeys(o) == len(o) && len(o) > 1
+		return w.isApp(o) ||
+			(hasProgram(o) && w.countKnownKeys(o) == len(o) && len(o) > 1)
 	}
 	return w.anyObject(tree, hasProgram)
 }
@@ -163,7 +166,7 @@ func hasProgram(o object) bool { _, ok := findProgram(o); return ok }
 
 // isStaticFolder reports whether o looks like an entry of PM2's "static" list.
 func isStaticFolder(o object) bool {
-	return o[basicAuthKey] != nil || o["path"] != nil && o["port"] != nil
+	return o[basicAuthKey] != nil || (o["path"] != nil && o["port"] != nil)
 }
 
 // isApp reports whether an object outside a list of apps is an app. A few matching keys are not enough: { name: 'Greek', script: 'Grek' }
@@ -179,14 +182,18 @@ func (w *walker) isApp(o object) bool {
 		l, isLiteral := value.(literal)
 		_, isObject := value.(object)
 		switch key = appfile.NormalizeKey(key); {
-		case key == "exec_mode", key == secretEnvKey && !isLiteral, key == basicAuthKey && (!isLiteral || userPassword.MatchString(l.text)),
-			key == "env" && isObject && text != "" && o["script"] != nil:
+		case key == "exec_mode", key == secretEnvKey &&
+			!isLiteral, key == basicAuthKey && (!isLiteral || userPassword.MatchString(l.text)),
+			key == "env" &&
+				isObject &&
+				text != "" &&
+				o["script"] != nil:
 			return true
 		case key == "env" || strings.HasPrefix(key, "env_"):
-			hasTypicalKey = hasTypicalKey || text != "" && !isLiteral
+			hasTypicalKey = hasTypicalKey || (text != "" && !isLiteral)
 		default:
 			hasTypicalKey = hasTypicalKey || slices.Contains([]string{"instances", "interpreter", "hosts", "locations", "spa"}, key) ||
-				key == basicAuthKey && !strings.Contains(l.text, " ") // the name of a file
+				(key == basicAuthKey && !strings.Contains(l.text, " ")) // the name of a file
 		}
 	}
 	known := w.countKnownKeys(o)

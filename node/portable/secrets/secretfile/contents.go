@@ -75,7 +75,9 @@ func readPasswordFile(name string, text []byte) (isPasswordFile, plain bool) {
 		password, _, _ := bytes.Cut(rest, []byte(":"))
 		marked := bytes.HasPrefix(password, []byte("{PLAIN}"))
 		hashed := bytes.HasPrefix(password, []byte("{SSHA}")) || spec.IsHashed(string(password))
-		isPasswordFile, plain = isPasswordFile || marked || hashed, plain || !hashed
+		isPasswordFile, plain = isPasswordFile ||
+			marked ||
+			hashed, plain || !hashed
 	}
 	return isPasswordFile, isPasswordFile && plain
 }
@@ -157,11 +159,13 @@ func hasAppKey(text []byte) bool {
 
 func lastWord(text []byte) []byte {
 	end := len(text)
-	for end > 0 && (text[end-1] <= ' ' || text[end-1] == '"' || text[end-1] == '\'') {
+	for end > 0 &&
+		(text[end-1] <= ' ' || text[end-1] == '"' || text[end-1] == '\'') {
 		end--
 	}
 	start := end
-	for start > 0 && (isWordByte(text[start-1]) || text[start-1] == '-' || text[start-1] == '\\') {
+	for start > 0 &&
+		(isWordByte(text[start-1]) || text[start-1] == '-' || text[start-1] == '\\') {
 		start--
 	}
 	return text[start:end]
@@ -173,7 +177,10 @@ func isAppKey(word []byte) bool {
 		return false
 	}
 	key := appfile.NormalizeKey(string(word))
-	return key == "apps" || key == "static" || key == secretEnvKey || appfile.IsProgramKey(key)
+	return key == "apps" ||
+		key == "static" ||
+		key == secretEnvKey ||
+		appfile.IsProgramKey(key)
 }
 
 // keyPattern matches keys in malformed JSON or YAML.
@@ -187,9 +194,14 @@ func inspectMalformed(name string, text []byte) (found findings) {
 		has[key], has[string(match[1])] = true, true
 		hasProgram = hasProgram || appfile.IsProgramKey(key)
 	}
-	found.isApp = hasProgram && (has["apps"] || has["hosts"]) ||
-		has["script"] && (has["env"] || has["instances"] || has["exec_mode"] || has["interpreter"])
-	if has[secretEnvKey] || found.isApp && (has[basicAuthKey] || has[spec.BasicAuthPassword]) {
+	found.isApp = (hasProgram && (has["apps"] || has["hosts"])) ||
+		(has["script"] &&
+			(has["env"] ||
+				has["instances"] ||
+				has["exec_mode"] ||
+				has["interpreter"]))
+	if has[secretEnvKey] ||
+		(found.isApp && (has[basicAuthKey] || has[spec.BasicAuthPassword])) {
 		found.secrets = []literal{{file: name}}
 	}
 	return found

@@ -39,7 +39,9 @@ func EvaluatedSecretFiles(path string, trace appfile.Trace, environ []string, re
 		inAppFile := !inEnviron && hasValue(path, texts[path], secret.text)
 		for file, text := range texts {
 			isCode := isScriptExt(fileExt(file)) || strings.HasSuffix(file, "/package.json")
-			if file == path && inAppFile || !(isCode && (inEnviron || inAppFile)) && hasValue(file, text, secret.text) {
+			if (file == path && inAppFile) ||
+				(!(isCode && (inEnviron || inAppFile)) &&
+					hasValue(file, text, secret.text)) {
 				files = append(files, file)
 			}
 		}

@@ -237,7 +237,9 @@ func (r *scriptReader) evalCall(function any, name string, args []any) any {
 		return r.importer.loadModule(r.file, first.text)
 	case isLiteral && name == "readFileSync":
 		return r.importer.loadText(r.file, first.text)
-	case isLiteral && first.text == "." && (name == "join" || name == "resolve"):
+	case isLiteral &&
+		first.text == "." &&
+		(name == "join" || name == "resolve"):
 		return joinPath(args)
 	case slices.Contains([]string{"assign", "freeze", "concat", "parse", "stringify", "String", "defineConfig"}, name):
 		return eitherOf(function, args)

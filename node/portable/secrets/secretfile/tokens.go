@@ -34,7 +34,11 @@ func tokenize(source string) []token {
 }
 
 func isWordByte(c byte) bool {
-	return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || c == '_' || c == '$' || c >= 0x80
+	return (c|0x20 >= 'a' && c|0x20 <= 'z') ||
+		(c >= '0' && c <= '9') ||
+		c == '_' ||
+		c == '$' ||
+		c >= 0x80
 }
 
 func (t *tokenizer) addToken(kind tokenKind, text string) {
@@ -76,13 +80,15 @@ func (t *tokenizer) expectsValue() bool {
 		return true
 	}
 	last := t.tokens[len(t.tokens)-1]
-	return last.kind == symbolToken && !strings.Contains(")]}", last.text) || last == token{nameToken, "return"}
+	return (last.kind == symbolToken && !strings.Contains(")]}", last.text)) || last == token{nameToken, "return"}
 }
 
 // readQuoted returns the text between two quotes or slashes. An unterminated literal ends with its line.
 func (t *tokenizer) readQuoted(quote byte) string {
 	end, inClass := 1, false
-	for ; end < len(t.rest) && t.rest[end] != '\n' && (t.rest[end] != quote || inClass); end++ {
+	for ; end < len(t.rest) &&
+		t.rest[end] != '\n' &&
+		(t.rest[end] != quote || inClass); end++ {
 		switch c := t.rest[end]; {
 		case c == '\\':
 			end++

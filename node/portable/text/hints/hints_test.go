@@ -17,7 +17,7 @@ func TestFindHint(t *testing.T) {
 		"[auth][error] UntrustedHost: Host must be trusted.":               "AUTH_TRUST_HOST",
 	} {
 		got := Find([]string{"starting", line})
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: %q", line, got)
 		}
 	}

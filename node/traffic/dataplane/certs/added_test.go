@@ -203,7 +203,10 @@ func TestAddedHostWaitsForItsDNS(t *testing.T) {
 		c.expect(host, api.HostReady, "")
 		table := c.table.Load()
 		served := table.findCert(host, nil)
-		if served == nil || len(served.cert.Certificate) != 2 || table.fallback == served || c.countOrders(host) != 1 {
+		if served == nil ||
+			len(served.cert.Certificate) != 2 ||
+			table.fallback == served ||
+			c.countOrders(host) != 1 {
 			t.Fatalf("after %d orders: %+v; want a chain of two that is not for clients without a name", c.countOrders(host), served)
 		}
 	})

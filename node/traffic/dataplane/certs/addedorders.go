@@ -46,7 +46,10 @@ func managedAddedHosts(c *spec.Cluster, listed map[string]uint64) map[string]spe
 			site := c.SiteOf(added.App)
 			isAutomatic[added.App] = site.Host != "" && hasAutomaticTLS(site.App.Web)
 		}
-		if isAutomatic[added.App] && listed[host] == 0 && listed[spec.Wildcard(host)] == 0 && CanCertify(c, host) {
+		if isAutomatic[added.App] &&
+			listed[host] == 0 &&
+			listed[spec.Wildcard(host)] == 0 &&
+			CanCertify(c, host) {
 			found[host] = added
 		}
 	}

@@ -102,7 +102,9 @@ func (t *Terminator) isRenewalFailing(c *spec.Cluster, host string) bool {
 	_, isAdded := c.AddedHosts[host]
 	_, isWaiting := c.Secrets[waitingPrefix+host]
 	_, isPaused := c.Secrets[pauseSecret]
-	return isAdded && !isWaiting && (isPaused || t.loadFailure(c, host) != "")
+	return isAdded &&
+		!isWaiting &&
+		(isPaused || t.loadFailure(c, host) != "")
 }
 
 // CountWaiting returns the number of added hosts whose DNS records do not lead here.

@@ -20,7 +20,10 @@ func TestExternalAccountKeyIsKeptSecret(t *testing.T) {
 		_, without := o.newCAClient(&c)
 		c.Settings = map[string]string{spec.SettingEAB: masked}
 		a, with := o.newCAClient(&c)
-		if a.binding == nil || a.binding.KeyID != "id" || a.binding.MACKey != key || with == without {
+		if a.binding == nil ||
+			a.binding.KeyID != "id" ||
+			a.binding.MACKey != key ||
+			with == without {
 			t.Errorf("got binding %+v and accounts %s and %s, want the key and two accounts", a.binding, without, with)
 		}
 	})

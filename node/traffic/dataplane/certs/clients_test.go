@@ -31,7 +31,8 @@ func TestHostsThatAskForClientCertificates(t *testing.T) {
 				if want := named && authority != ""; err != nil || (c != nil) != want {
 					t.Fatalf("%s: got %v, %v; want to ask: %v", host, c, err, want)
 				}
-				if c != nil && (c.ClientAuth != tls.RequestClientCert || !c.SessionTicketsDisabled || !c.ClientCAs.Equal(root.pool())) {
+				if c != nil &&
+					(c.ClientAuth != tls.RequestClientCert || !c.SessionTicketsDisabled || !c.ClientCAs.Equal(root.pool())) {
 					t.Errorf("%s: got %+v, want a request for a certificate of the app's CA, without resumption", host, c)
 				}
 			}
@@ -53,7 +54,7 @@ func TestClientProvesItsAuthority(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, ok := server.VerifyClientCert(pemOf(root.cert))
-		if want := usage == x509.ExtKeyUsageClientAuth; ok != want || ok && text != ":"+base64.StdEncoding.EncodeToString(leaf.Raw)+":" {
+		if want := usage == x509.ExtKeyUsageClientAuth; ok != want || (ok && text != ":"+base64.StdEncoding.EncodeToString(leaf.Raw)+":") {
 			t.Errorf("usage %v: got %q, %v; want %v", usage, text, ok, want)
 		}
 		if _, ok := server.VerifyClientCert(pemOf(other.cert)); ok {

@@ -130,7 +130,10 @@ func TestImportReplacesTheSameHost(t *testing.T) {
 	importCert(t, a, root, "shop.example.com")
 	importCert(t, a, root, "shop.example.com", "www.example.com")
 	list, err := a.listCerts(t.Context(), api.Request{}, api.None{})
-	if err != nil || len(list) != 1 || len(list[0].Hosts) != 2 || list[0].Issuer != "root" {
+	if err != nil ||
+		len(list) != 1 ||
+		len(list[0].Hosts) != 2 ||
+		list[0].Issuer != "root" {
 		t.Errorf("%+v, %v", list, err)
 	}
 }

@@ -115,7 +115,10 @@ func TestCertificateFilesAsPeopleHaveThem(t *testing.T) {
 				err = p.checkUsable(time.Now())
 			}
 		}
-		if c.want == "" && (err != nil || p.names[0] != "shop.test" || len(p.cert.Certificate) < 2) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n")) {
+		if (c.want == "" &&
+			(err != nil || p.names[0] != "shop.test" || len(p.cert.Certificate) < 2)) ||
+			(c.want != "" &&
+				(err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n"))) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

@@ -53,7 +53,9 @@ func TestReadPair(t *testing.T) {
 		if err == nil {
 			err = p.checkUsable(time.Now())
 		}
-		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n")) {
+		if (c.want == "" && err != nil) ||
+			(c.want != "" &&
+				(err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n"))) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

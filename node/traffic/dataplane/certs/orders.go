@@ -227,18 +227,23 @@ func (m *orderManager) pruneSecrets(ctx context.Context, wanted map[string]uint6
 	c := m.term.vault.cluster.State()
 	var obsolete []string
 	for name, sc := range m.certs {
-		if sc.keyPair != nil && !sc.isImported() && !sc.isCompact() && now.After(sc.cert.Leaf.NotAfter) &&
-			(wanted[sc.names[0]] == 0 || m.issued[sc.names[0]].keyPair != nil && m.issued[sc.names[0]].secretName != name) {
+		if sc.keyPair != nil &&
+			!sc.isImported() &&
+			!sc.isCompact() &&
+			now.After(sc.cert.Leaf.NotAfter) &&
+			(wanted[sc.names[0]] == 0 || (m.issued[sc.names[0]].keyPair != nil && m.issued[sc.names[0]].secretName != name)) {
 			obsolete = append(obsolete, path.Dir(strings.TrimPrefix(name, acmePrefix)))
 		}
 	}
 	for name := range c.Secrets {
 		host, isFailure := strings.CutPrefix(name, failuresPrefix)
 		expired := false
-		if !isFailure && strings.HasPrefix(name, retryPrefix) && (wanted[path.Base(name)] == 0 || name != retrySecret(c, path.Base(name))) {
+		if !isFailure &&
+			strings.HasPrefix(name, retryPrefix) &&
+			(wanted[path.Base(name)] == 0 || name != retrySecret(c, path.Base(name))) {
 			expired = m.term.readRetrySecret(c, name).RefilledAt <= now.Unix() // the failures no longer count against the CA's rate limit
 		}
-		if isFailure && wanted[host] == 0 || expired {
+		if (isFailure && wanted[host] == 0) || expired {
 			obsolete = append(obsolete, strings.TrimPrefix(name, acmePrefix))
 		}
 	}

@@ -61,5 +61,5 @@ func isOutage(err error) bool {
 	}
 	var urlErr *url.Error
 	return errors.As(err, &urlErr) || errors.Is(err, context.DeadlineExceeded) ||
-		err != nil && strings.Contains(err.Error(), ": HTTP 5") // from a proxy in front of the CA; acmez has no error type for it
+		(err != nil && strings.Contains(err.Error(), ": HTTP 5")) // from a proxy in front of the CA; acmez has no error type for it
 }

@@ -19,7 +19,11 @@ const (
 func (m *orderManager) retryOnDNSChange(ctx context.Context) time.Duration {
 	var hosts []string
 	for host, h := range m.hosts {
-		if r := h.retry; r.Reason != "" && !r.Outage && !h.isAdded() && r.RecordChanges < maxRecordChanges && dns.IsDomain(host) {
+		if r := h.retry; r.Reason != "" &&
+			!r.Outage &&
+			!h.isAdded() &&
+			r.RecordChanges < maxRecordChanges &&
+			dns.IsDomain(host) {
 			hosts = append(hosts, host)
 		}
 	}

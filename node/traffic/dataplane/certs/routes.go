@@ -30,7 +30,8 @@ func (t *Terminator) listCerts(context.Context, api.Request, api.None) ([]api.Ce
 			continue
 		}
 		// List a certificate from a previous CA only while it is still served.
-		if sc.keyPair != nil && (sc.isImported() || ca.holds(sc) || served.findCert(sc.names[0], nil) == sc.keyPair) {
+		if sc.keyPair != nil &&
+			(sc.isImported() || ca.holds(sc) || served.findCert(sc.names[0], nil) == sc.keyPair) {
 			entry := toAPICert(sc, now)
 			entry.Error = t.loadFailure(c, entry.Name)
 			out = append(out, entry)

@@ -95,7 +95,7 @@ func (t *Terminator) listMissing(c *spec.Cluster, served *certTable) []api.Certi
 	found := make(map[string]api.Certificate)
 	for app := range c.Apps.Pointers() {
 		mode := cmp.Or(app.Web.TLS, spec.TLSAuto)
-		if !app.Web.IsHTTP() || mode != spec.TLSAuto && mode != spec.TLSManual {
+		if !app.Web.IsHTTP() || (mode != spec.TLSAuto && mode != spec.TLSManual) {
 			continue
 		}
 		for _, host := range app.Web.Hosts {

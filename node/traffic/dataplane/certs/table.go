@@ -45,7 +45,7 @@ func (t *certTable) findCert(name string, local net.Addr) *keyPair {
 	}
 	name = normalizeHost(name)
 	p, wildcard := t.names[name], t.names[spec.Wildcard(name)]
-	if p == nil || wildcard != nil && t.rank[wildcard] > t.rank[p] {
+	if p == nil || (wildcard != nil && t.rank[wildcard] > t.rank[p]) {
 		return wildcard
 	}
 	return p

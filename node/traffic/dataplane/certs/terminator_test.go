@@ -86,7 +86,7 @@ func TestHandshake(t *testing.T) {
 			MinVersion: tls.VersionTLS10, MaxVersion: c.max})
 		if c.refused != "" {
 			if cerr == nil || serr == nil || !strings.Contains(cerr.Error(), c.refused) ||
-				c.serverErr != nil && !errors.Is(serr, c.serverErr) {
+				(c.serverErr != nil && !errors.Is(serr, c.serverErr)) {
 				t.Errorf("%s: %v; %v", name, cerr, serr)
 			}
 			continue

@@ -86,7 +86,7 @@ func (d Drain) mayLinger(hasSuccessor bool) bool {
 		if a.MayResume || a.IsQuiet {
 			return false
 		}
-		return isInGrace || hasSuccessor && a.IsFlowing
+		return isInGrace || (hasSuccessor && a.IsFlowing)
 	})
 }
 

@@ -157,7 +157,10 @@ func TestNoSingleClientHoldsUpTheVisitorsOfAWorkerThatStopsFirst(t *testing.T) {
 			d, w := newDrain(c.requests, c.isOwnTime)
 			cut := d.FinishFirst(t.Context(), w)
 			const slack = time.Second / 10
-			if cut != c.cut || w.findLongestPause() > c.pause+slack || w.now() > c.took+slack || w.streams > 0 {
+			if cut != c.cut ||
+				w.findLongestPause() > c.pause+slack ||
+				w.now() > c.took+slack ||
+				w.streams > 0 {
 				t.Errorf("%s: %d cut after %v; the pauses: %v", name, cut, w.now(), w.pauses)
 			}
 			if c.isOwnTime && w.endedAt < drainTime {

@@ -109,7 +109,10 @@ func (d Drain) awaitOverlapping(ctx context.Context, idle int) {
 		open := d.ListOpen()
 		count := max(open.Connections-idle, 0)
 		for _, a := range open.Answers {
-			if a.Age < time.Since(d.Start) && !a.MayResume && !a.IsQuiet && !a.MayRepeat {
+			if a.Age < time.Since(d.Start) &&
+				!a.MayResume &&
+				!a.IsQuiet &&
+				!a.MayRepeat {
 				count++
 			}
 		}
@@ -125,7 +128,7 @@ func (d Drain) serve(ctx context.Context, rest time.Duration, pausedAt time.Time
 	restEnd := time.Now().Add(rest)
 	for tick.Sleep(ctx, lookInterval) && time.Now().Before(d.Deadline) {
 		left := d.countWork(pausedAt)
-		if left.all == 0 || left.older == 0 && time.Now().After(restEnd) {
+		if left.all == 0 || (left.older == 0 && time.Now().After(restEnd)) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // normalizeConditions rewrites conditional headers where http.ServeContent deviates from RFC 9110, 13.1.
 func normalizeConditions(h http.Header, now time.Time) {
 	for _, name := range [...]string{"If-Match", "If-None-Match"} {
-		if lines := h[name]; len(lines) > 1 || len(lines) == 1 && lines[0] == "" {
+		if lines := h[name]; len(lines) > 1 || (len(lines) == 1 && lines[0] == "") {
 			// ServeContent reads only the first line, and treats an empty list as no condition.
 			h.Set(name, strings.Join(lines, ",")+",")
 		}

@@ -88,7 +88,8 @@ func contentType(name string, info contentInfo) string {
 	if mediaType == "" && path.Ext(name) != "" {
 		return "application/octet-stream"
 	}
-	if info.isUTF8 && (strings.HasPrefix(mediaType, "text/") || mediaType == "application/json" || mediaType == "image/svg+xml") {
+	if info.isUTF8 &&
+		(strings.HasPrefix(mediaType, "text/") || mediaType == "application/json" || mediaType == "image/svg+xml") {
 		mediaType += "; charset=utf-8"
 	}
 	return mediaType

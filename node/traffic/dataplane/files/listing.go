@@ -32,7 +32,9 @@ func (d *Folder) serveListing(w http.ResponseWriter, r *http.Request, dir string
 	b.WriteString("<!doctype html>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n")
 	shown := 0
 	for _, name := range names {
-		if strings.HasPrefix(name, ".") && name != ".well-known" || shown == maxListedNames || d.isPrivate(path.Join(dir, name)) {
+		if (strings.HasPrefix(name, ".") && name != ".well-known") ||
+			shown == maxListedNames ||
+			d.isPrivate(path.Join(dir, name)) {
 			continue
 		}
 		shown++

@@ -35,7 +35,11 @@ func (d *Folder) Read(urlPath, known string, limit int64) (Copy, error) {
 	defer f.Close()
 	c, err := f.describeVersion()
 	needsSlash := f.isIndex && !strings.HasSuffix(decoded, "/")
-	if err != nil || c.Version == known || needsSlash || f.Size > limit || f.Modified.After(time.Now()) {
+	if err != nil ||
+		c.Version == known ||
+		needsSlash ||
+		f.Size > limit ||
+		f.Modified.After(time.Now()) {
 		return c, err
 	}
 	c.Body = make([]byte, f.Size)

@@ -101,7 +101,10 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d := s.folder
 	f, err := d.openFile(r.URL.Path)
 	clean, allowed := cleanPath(r.URL.Path)
-	if err != nil && s.Listing && allowed && d.tree.StatKind(filepath.Join(d.root, filepath.FromSlash(clean))) == rights.Directory {
+	if err != nil &&
+		s.Listing &&
+		allowed &&
+		d.tree.StatKind(filepath.Join(d.root, filepath.FromSlash(clean))) == rights.Directory {
 		d.serveListing(w, r, clean)
 		return
 	}
@@ -109,7 +112,9 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isCode { // a missing script, style or font: do not cache the error or home page under its URL
 		w.Header().Set("Cache-Control", "no-store")
 	}
-	if err != nil && s.SPA && (!isCode || acceptsHTML(r)) {
+	if err != nil &&
+		s.SPA &&
+		(!isCode || acceptsHTML(r)) {
 		f, err = d.openFile(path.Join("/", filepath.ToSlash(cmp.Or(s.Home, indexFile))))
 		f.isIndex = false // no trailing-slash redirect for the fallback page
 	}

@@ -51,7 +51,10 @@ func ListUnchanged(app spec.App, values map[string]string) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		path, user, ok := strings.Cut(name, "=")
 		stored, value := hashes[path][user], values[name]
-		if ok && stored != "" && value != spec.Masked && (stored == value || !spec.IsHashed(value) && Matches(stored, value)) {
+		if ok &&
+			stored != "" &&
+			value != spec.Masked &&
+			(stored == value || (!spec.IsHashed(value) && Matches(stored, value))) {
 			out = append(out, name)
 		}
 	}

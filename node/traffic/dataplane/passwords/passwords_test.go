@@ -19,7 +19,10 @@ func sampleHashes() []string {
 
 func TestHashesOfOtherPrograms(t *testing.T) {
 	for _, hash := range sampleHashes() {
-		if !spec.IsHashed(hash) || !Matches(hash, "sécret 1") || Matches(hash, "sécret 2") || Matches(hash, "") {
+		if !spec.IsHashed(hash) ||
+			!Matches(hash, "sécret 1") ||
+			Matches(hash, "sécret 2") ||
+			Matches(hash, "") {
 			t.Errorf("%s is not understood", hash)
 		}
 	}

@@ -63,7 +63,9 @@ type Arbiter struct {
 func (a *Arbiter) Confirm(ctx context.Context, status serves.Status, role serves.Role) error {
 	resets := a.resetCount()
 	// Clear the replaced status after an operator's reset, a demotion to replica or a new epoch.
-	if resets != a.resetsSeen || status == serves.StatusNo && !a.wasReplica || a.successor != "" && role.Epoch > a.claim.Epoch {
+	if resets != a.resetsSeen ||
+		(status == serves.StatusNo && !a.wasReplica) ||
+		(a.successor != "" && role.Epoch > a.claim.Epoch) {
 		a.successor, a.losingSince, a.knowsHistory, a.resetsSeen = "", time.Time{}, true, resets
 		a.sendClaim(ctx, rankCleared)
 	}
@@ -99,10 +101,14 @@ func (a *Arbiter) sendClaim(ctx context.Context, rank int) roundResult {
 func (a *Arbiter) confirmWinner(r roundResult, start time.Time) error {
 	waiting := a.claim.Rank == rankWaiting
 	// A cut-off instance resumes only after a round that would have revealed a successor.
-	if a.cutOff = a.cutOff && !r.complete || r.cutOff && (waiting || time.Since(a.confirmedAt) > gracePeriod); a.cutOff {
+	if a.cutOff = (a.cutOff && !r.complete) ||
+		(r.cutOff && (waiting || time.Since(a.confirmedAt) > gracePeriod)); a.cutOff {
 		return fmt.Errorf("%w from most servers, where another instance may have been promoted", serves.ErrCutOff)
 	}
-	if waiting && r.hasRivals && !a.wasReplica && start.Sub(a.firstClaimAt) < settleTime {
+	if waiting &&
+		r.hasRivals &&
+		!a.wasReplica &&
+		start.Sub(a.firstClaimAt) < settleTime {
 		return serves.ErrUndecided
 	}
 	if !r.cutOff {
@@ -154,7 +160,10 @@ func (a *Arbiter) checkRivals(r roundResult) error {
 			}
 		case c.Node != a.claim.Node && compareClaims(c, rival) > 0:
 			rival = c
-		case c.Node == a.claim.Node && c.Rank >= rankServing && a.claim.Rank == rankWaiting && a.losingSince.IsZero() &&
+		case c.Node == a.claim.Node &&
+			c.Rank >= rankServing &&
+			a.claim.Rank == rankWaiting &&
+			a.losingSince.IsZero() &&
 			!a.cutOff:
 			a.claim.Rank = rankServing // the same instance, after a reload or an upgrade
 		}
@@ -172,7 +181,8 @@ func (a *Arbiter) checkRivals(r roundResult) error {
 	}
 	// Give up permanently against a live higher epoch, or a claim that outlasts its TTL: it was renewed, so its server is alive. A recent
 	// replica does not give up: it was probably promoted, and waits for the rival to step down.
-	if !a.wasReplica && (rival.Epoch > a.claim.Epoch && rival.Rank != rankGone || time.Since(a.losingSince) > 2*claimTTL) {
+	if !a.wasReplica &&
+		((rival.Epoch > a.claim.Epoch && rival.Rank != rankGone) || time.Since(a.losingSince) > 2*claimTTL) {
 		a.successor = rival.Node
 	}
 	return newConflictError(rival.Node)

@@ -122,7 +122,9 @@ func (b *Board) recordClaim(claim api.PrimaryClaim, now time.Time) (prior []api.
 			delete(r.replaced, claim.Node)
 		}
 		newestIsGone := !slices.ContainsFunc(claims, func(c receivedClaim) bool { return c.Node == r.newest.Node })
-		if claim.Node == r.newest.Node || claim.Epoch >= r.newest.Epoch || claim.Rank >= rankServing && newestIsGone {
+		if claim.Node == r.newest.Node ||
+			claim.Epoch >= r.newest.Epoch ||
+			(claim.Rank >= rankServing && newestIsGone) {
 			r.newest = claim
 			r.newest.Rank = rankGone
 		}

@@ -40,7 +40,10 @@ func (b *Board) listWitnesses(name string) (out []witness, voters int) {
 		}
 		rival := app.Placement.Allows(m.Name, m.Zone, m.Tags)
 		listed := slices.ContainsFunc(out, func(w witness) bool { return w.Name == m.Name })
-		if m.Name != b.cluster.Node && m.Status != mesh.Left && !listed && (s.Voter || rival) {
+		if m.Name != b.cluster.Node &&
+			m.Status != mesh.Left &&
+			!listed &&
+			(s.Voter || rival) {
 			out = append(out, witness{m, rival, s.Voter})
 		}
 	}
@@ -59,7 +62,8 @@ func isCutOff(all, silent []witness, voters int) bool {
 			silentVoters++
 		}
 	}
-	minority := 2*len(silent) > len(all)+1 || 2*len(silent) == len(all)+1 && len(all) > 1 && 2*silentVoters > voters
+	minority := 2*len(silent) > len(all)+1 ||
+		(2*len(silent) == len(all)+1 && len(all) > 1 && 2*silentVoters > voters)
 	return minority && slices.ContainsFunc(silent, func(w witness) bool { return w.rival })
 }
 

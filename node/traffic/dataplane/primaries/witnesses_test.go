@@ -29,7 +29,10 @@ func TestCollectReplies(t *testing.T) {
 			replies <- reply{all[i], []api.PrimaryClaim{{}}, err}
 		}
 		got := collectReplies(replies, all, 3, tc.hearAll)
-		if len(got.claims) != tc.claims || got.cutOff != tc.cutOff || got.complete != tc.complete || !got.hasRivals {
+		if len(got.claims) != tc.claims ||
+			got.cutOff != tc.cutOff ||
+			got.complete != tc.complete ||
+			!got.hasRivals {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc)
 		}
 	}

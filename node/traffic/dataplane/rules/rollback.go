@@ -70,7 +70,9 @@ func listPlaces(w spec.Web) map[string]spec.Location {
 func isAccessKey(key string) bool { return key == "basic_auth" || key == "allow" || key == "deny" }
 
 func isAround(outer, path string) bool {
-	return outer == path || outer == wholeSite || strings.Contains(outer, "/") && strings.Contains(path, "/") && Covers(outer, path)
+	return outer == path ||
+		outer == wholeSite ||
+		(strings.Contains(outer, "/") && strings.Contains(path, "/") && Covers(outer, path))
 }
 
 // formatGuard returns a text that is equal for equal values of a key, and empty if the place does not set it.
@@ -108,7 +110,7 @@ func isReplaced(past, current map[string]spec.Location, path, key string) bool {
 			return false
 		}
 		value := formatGuard(l, key)
-		hasNewValue = hasNewValue || value != "" && value != formatGuard(past[outer], key)
+		hasNewValue = hasNewValue || (value != "" && value != formatGuard(past[outer], key))
 	}
 	return hasNewValue
 }

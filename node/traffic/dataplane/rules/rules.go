@@ -13,7 +13,10 @@ import (
 // Build returns the HTTP engine's rules for a part of a site, or nil if it has none. The caller adds basic auth and error pages.
 func Build(p Part) *web.Rules {
 	w := p.Web
-	if w.Rules.IsZero() && len(w.Redirects) == 0 && p.Strip == "" && p.Port == 0 {
+	if w.Rules.IsZero() &&
+		len(w.Redirects) == 0 &&
+		p.Strip == "" &&
+		p.Port == 0 {
 		return nil
 	}
 	return &web.Rules{
@@ -55,8 +58,8 @@ func parseHeaderChanges(lines []string) (out []web.HeaderEdit) {
 // enablesCaching reports whether a header makes a response cacheable. A cached error would outlast the failure.
 func enablesCaching(c web.HeaderEdit) bool {
 	value := strings.ToLower(c.Value)
-	return strings.EqualFold(c.Name, "Expires") || strings.EqualFold(c.Name, "Cache-Control") &&
-		(strings.Contains(value, "public") || strings.Contains(value, "max-age=") && !strings.Contains(value, "max-age=0"))
+	return strings.EqualFold(c.Name, "Expires") || (strings.EqualFold(c.Name, "Cache-Control") &&
+		(strings.Contains(value, "public") || (strings.Contains(value, "max-age=") && !strings.Contains(value, "max-age=0"))))
 }
 
 // FindErrorPage returns the file for a status or its class (such as "5xx"), or "" if there is none.

@@ -27,7 +27,8 @@ func (m *Memory) Sample(worker string, age time.Duration, used, limit uint64) (n
 	} else if m.exceededAt == 0 {
 		m.exceededAt = age
 	}
-	if isLeak := used > 2*limit && age >= minGrace; m.reason != "" || age < m.grace && !isLeak {
+	if isLeak := used > 2*limit &&
+		age >= minGrace; m.reason != "" || (age < m.grace && !isLeak) {
 		return 0
 	}
 	m.reason, m.nextGrace = fmt.Sprintf("it uses %d MiB of memory, more than %d MiB", used>>20, limit>>20), 0

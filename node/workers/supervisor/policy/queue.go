@@ -116,7 +116,9 @@ func (q *ReplacementQueue) listWaiting(all []Candidate, now time.Time) []Candida
 			urgent = append(urgent, c)
 		case c.Replace != "" && mayRetry:
 			others = append(others, c)
-		case c.Started.Before(r.Since) && !q.failed[c.ID].After(r.Since) && (!c.MayFinish || !r.IsScheduled):
+		case c.Started.Before(r.Since) &&
+			!q.failed[c.ID].After(r.Since) &&
+			(!c.MayFinish || !r.IsScheduled):
 			c.Replace = r.Reason
 			others = append(others, c)
 		}

@@ -53,7 +53,7 @@ func NewURLCheck(url string) Check {
 // IsAbsent reports whether a dial error proves that the program is not running, as opposed to being unreachable.
 func IsAbsent(err error) bool {
 	lookup, isLookup := errors.AsType[*net.DNSError](err)
-	return errors.Is(err, syscall.ECONNREFUSED) || isLookup && lookup.IsNotFound // a stopped container loses its DNS name
+	return errors.Is(err, syscall.ECONNREFUSED) || (isLookup && lookup.IsNotFound) // a stopped container loses its DNS name
 }
 
 func firstLine(output []byte) string {

@@ -41,7 +41,7 @@ func NewCommandCheck(line, addr string, opts tool.Evaluation) Check {
 				return fmt.Errorf("%w: %s closes new connections at once; it is probably at its connection limit", errInconclusive, addr)
 			}
 		}
-		wasPassing = err == nil || wasPassing && !isDefiniteNo(err)
+		wasPassing = err == nil || (wasPassing && !isDefiniteNo(err))
 		return err
 	}
 }

@@ -99,7 +99,10 @@ func checkWithTimeout(ctx context.Context, timeout time.Duration, check Check) e
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := check(ctx)
-	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrCutOff) && !errors.As(err, new(sentinelError)) {
+	if err != nil &&
+		ctx.Err() != nil &&
+		!errors.Is(err, ErrCutOff) &&
+		!errors.As(err, new(sentinelError)) {
 		return fmt.Errorf("%w within %s (health.timeout)", errInconclusive, timeout)
 	}
 	return err
@@ -190,7 +193,8 @@ func (e *evaluator) applyResult(ctx context.Context) {
 		}
 		e.opts.OnReset()
 	}
-	if overdue := !e.pausedAt.IsZero() && time.Since(e.pausedAt) > maxPause; (isDefiniteNo(err) || overdue) && e.monitor.Reset() {
+	if overdue := !e.pausedAt.IsZero() &&
+		time.Since(e.pausedAt) > maxPause; (isDefiniteNo(err) || overdue) && e.monitor.Reset() {
 		e.opts.OnReset()
 	}
 }

@@ -61,7 +61,10 @@ const postgresReplicaQuery = `select exists(select from pg_stat_wal_receiver whe
 
 func (s postgresSession) queryReplication(ctx context.Context) (r replication) {
 	results, err := s.conn.Exec(ctx, postgresReplicaQuery).ReadAll()
-	if err != nil || len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != 4 {
+	if err != nil ||
+		len(results) != 1 ||
+		len(results[0].Rows) != 1 ||
+		len(results[0].Rows[0]) != 4 {
 		return r
 	}
 	row := results[0].Rows[0]

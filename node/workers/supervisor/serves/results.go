@@ -27,7 +27,11 @@ func (e downError) Error() string { return e.reason }
 func isDown(err error) bool { return errors.As(err, new(downError)) }
 
 func isDefiniteNo(err error) bool {
-	return err != nil && !errors.Is(err, errInconclusive) && !errors.Is(err, ErrCutOff) && !errors.Is(err, ErrUndecided) && !isDown(err)
+	return err != nil &&
+		!errors.Is(err, errInconclusive) &&
+		!errors.Is(err, ErrCutOff) &&
+		!errors.Is(err, ErrUndecided) &&
+		!isDown(err)
 }
 
 // Role holds the details needed to choose between two instances that both claim to be the primary.

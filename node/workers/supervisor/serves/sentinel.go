@@ -140,7 +140,10 @@ func (s *sentinelGroup) fetchVote(ctx context.Context, conn redis.Conn, addr str
 		return v, nil
 	}
 	// Matching by run ID works through NAT, but a Sentinel learns a restarted Redis's new ID only at its next INFO poll.
-	v.isSelf = state["ip"] == primary[0] && state["port"] == primary[1] && instance.runID != "" && state["runid"] == instance.runID
+	v.isSelf = state["ip"] == primary[0] &&
+		state["port"] == primary[1] &&
+		instance.runID != "" &&
+		state["runid"] == instance.runID
 	if !v.isSelf && primary[1] == instance.port {
 		v.isSelf, err = isSameHost(ctx, primary[0], addr)
 	}
@@ -169,7 +172,8 @@ func isSameHost(ctx context.Context, name, addr string) (bool, error) {
 		}
 	}
 	return slices.ContainsFunc(nameIPs, func(a netip.Addr) bool {
-		return a.IsLoopback() && ips[0].IsLoopback() || slices.ContainsFunc(ips, func(b netip.Addr) bool { return a.Unmap() == b.Unmap() })
+		return (a.IsLoopback() && ips[0].IsLoopback()) ||
+			slices.ContainsFunc(ips, func(b netip.Addr) bool { return a.Unmap() == b.Unmap() })
 	}), nil
 }
 

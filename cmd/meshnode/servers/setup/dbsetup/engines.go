@@ -39,7 +39,8 @@ func (m Manager) installEngine(ctx context.Context, engine spec.Engine) error {
 	if system.LookPath("apt-get") == "" || !stat.Exists("/run/systemd/system") {
 		return errOtherSystem
 	}
-	if engine == spec.Redis && stat.Exists(spec.RedisProgram) || engine == spec.Postgres && findPostgres() >= "/usr/lib/postgresql/15" {
+	if (engine == spec.Redis && stat.Exists(spec.RedisProgram)) ||
+		(engine == spec.Postgres && findPostgres() >= "/usr/lib/postgresql/15") {
 		return nil
 	}
 	name, oldest := "postgresql", 15

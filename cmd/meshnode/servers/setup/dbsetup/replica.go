@@ -92,7 +92,7 @@ func (m Manager) configurePostgres(ctx context.Context, r Replica) error {
 	}
 	err = cmp.Or(writeSetting(etcdFile, formatEtcdSettings(r, listen)), writeSetting(etcdUnitFile, etcdUnitText),
 		writeSetting(patroniFile, formatPatroniSettings(r, listen, cmp.Or(m.System.ReadProperty(ctx, "User"), "root"))))
-	if err != nil || !r.isFounding() && !hasEtcdData() {
+	if err != nil || (!r.isFounding() && !hasEtcdData()) {
 		return err
 	}
 	return m.System.RunAll(ctx, []string{"systemctl", "enable", "--now", etcdUnit})
@@ -129,7 +129,9 @@ func (m Manager) JoinEtcd(ctx context.Context, r Replica) error {
 	const timeout = 30 * time.Second
 	client, err := replicas.NewClient(r.Set, r.Node)
 	check := func() error { return client.CheckEtcd(ctx, r.self()) }
-	if err == nil && !r.isFounding() && (!hasEtcdData() || retryFor(timeout, check) != nil) {
+	if err == nil &&
+		!r.isFounding() &&
+		(!hasEtcdData() || retryFor(timeout, check) != nil) {
 		err = retryFor(timeout, func() error { return client.AdmitToEtcd(ctx, r.listOthers()) })
 		if err == nil {
 			err = m.System.RunAll(ctx, []string{"systemctl", "enable", etcdUnit}, []string{"systemctl", "stop", etcdUnit},

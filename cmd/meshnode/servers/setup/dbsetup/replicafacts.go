@@ -37,7 +37,8 @@ const parametersQuery = `select json_build_object('IsPrimary', not pg_is_in_reco
 
 func (m Manager) installPatroni(ctx context.Context, _ Replica) error {
 	err := m.installEngine(ctx, spec.Postgres)
-	if err != nil || stat.Exists("/usr/bin/patroni") && stat.Exists("/usr/bin/etcd") && stat.Exists("/usr/bin/etcdctl") {
+	if err != nil ||
+		(stat.Exists("/usr/bin/patroni") && stat.Exists("/usr/bin/etcd") && stat.Exists("/usr/bin/etcdctl")) {
 		return err
 	}
 	m.System.Report("installing Patroni and etcd")
