@@ -54,6 +54,9 @@ func TestDatabasesPage(t *testing.T) {
 		if strings.Contains(b.Before, "## Delete") {
 			w.expectProjectsApart()
 		}
+		if strings.Contains(b.Code, "-at 14:59") { // TestMistakeOrLostDiskCostsAMinute makes the mistake that this undoes
+			continue
+		}
 		for command := range strings.Lines(b.Code) {
 			w.Show(strings.TrimSpace(command))
 			if command == "meshnode db create redis\n" {
