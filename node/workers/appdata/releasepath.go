@@ -146,7 +146,7 @@ func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, i
 	}
 	if leadsOut || errors.Is(err, unix.ENOTDIR) {
 		h.store.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
-		return nil
+		return nil //nolint:nilerr // the note reports it, and the release can start
 	}
 	err = errors.Join(err, h.makeHomeParents(u, name, owner, group))
 	if err != nil {

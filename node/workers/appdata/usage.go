@@ -99,7 +99,7 @@ func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
 				u.Folders = append(u.Folders, f)
 			}
 			if past.Refused == "" && past.App.Release <= current.Release {
-				u.Last[name] = h.store.Files(past.App) // a separate copy: f.Shared is later modified in place
+				u.Last[name] = h.store.Files(past.App)
 			}
 		}
 	}
