@@ -9,9 +9,6 @@ import (
 // clueCode marks a clue: a fact that is shown only as part of the findings that it explains.
 const clueCode = "clue"
 
-// AwaitsDependency is a clue, because an app can wait for a dependency while too few of its requests are slow for a finding.
-var AwaitsDependency = Kind{clueCode, note, "the app's workers wait for {address}", SlowDependency.Remedy}
-
 // explanation says that findings of one kind can be effects of another finding about the same app. Kinds are compared by their codes,
 // because a finding from another server has nothing else.
 type explanation struct {
@@ -20,16 +17,18 @@ type explanation struct {
 	isKept        bool                                 // the effect stays, with the cause's text and remedy; otherwise it is dropped
 }
 
-var explanations = []explanation{
-	{effect: Slow, cause: confined, applies: namesNoRoute}, // no route is slow in its worker, so it is the wait of the confined requests
-	{effect: Slow, cause: confined, applies: namesOnlyThatRoute},
-	{effect: Failing, cause: confined, applies: namesOnlyThatRoute},
-	{effect: RouteFailing, cause: confined, applies: namesOnlyThatRoute},
-	{effect: Abandoned, cause: confined, applies: namesOnlyThatRoute},
-	{effect: CrashLoop, cause: confined, applies: endsWorkers},
-	{effect: AppFailed, cause: confined, applies: endsWorkersThere},
-	{effect: WorkerUnhealthy, cause: confined, applies: endsWorkersThere},
-	{effect: WorkerHung, cause: AwaitsDependency, isKept: true}, // a synchronous worker looks hung while it waits
+func listExplanations() []explanation {
+	return []explanation{
+		{effect: Slow, cause: confined, applies: namesNoRoute}, // no route is slow in its worker: the confined requests wait
+		{effect: Slow, cause: confined, applies: namesOnlyThatRoute},
+		{effect: Failing, cause: confined, applies: namesOnlyThatRoute},
+		{effect: RouteFailing, cause: confined, applies: namesOnlyThatRoute},
+		{effect: Abandoned, cause: confined, applies: namesOnlyThatRoute},
+		{effect: CrashLoop, cause: confined, applies: endsWorkers},
+		{effect: AppFailed, cause: confined, applies: endsWorkersThere},
+		{effect: WorkerUnhealthy, cause: confined, applies: endsWorkersThere},
+		{effect: WorkerHung, cause: AwaitsDependency, isKept: true}, // a synchronous worker looks hung while it waits
+	}
 }
 
 func namesNoRoute(effect, _ api.Warning) bool { return len(effect.Routes) == 0 }
@@ -68,7 +67,7 @@ func Explain(found, clues []api.Warning) (kept []api.Warning) {
 }
 
 func findCause(effect api.Warning, causes []api.Warning) (_ explanation, _ api.Warning, isFound bool) {
-	for _, e := range explanations {
+	for _, e := range listExplanations() {
 		if e.effect.Code != effect.Code {
 			continue
 		}

@@ -15,6 +15,8 @@ var (
 		"look at the server's network, and at the size of the responses")
 	SlowNeighbours = Slow.newVariant("; other programs use the CPU of {node}",
 		"find them there with top, and stop or limit them; meshnode list shows whether it is another app")
+	// AwaitsDependency is a clue, because an app can wait for a dependency while too few of its requests are slow for a finding.
+	AwaitsDependency = Kind{clueCode, note, "the app's workers wait for {address}", SlowDependency.Remedy}
 
 	Failing = Kind{"failing", warning,
 		"{app} fails{where}: {percent} % of its requests get a 5xx status",
