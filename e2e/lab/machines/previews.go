@@ -19,7 +19,7 @@ func (w *World) OpenPreviewShop() {
 	w.UseProgram(lab.Binary(w.T))
 	w.Must("meshnode server add root@web-1 root@web-2 root@web-3")
 	w.EnterShop("")
-	w.Must(`cp ~/meshnode/e2e/machines/testdata/previewshop/* . && npm install ioredis && export STRIPE_KEY=sk_live_4711471147114711 &&
+	w.Must(`cp ~/meshnode/e2e/lab/machines/testdata/previewshop/* . && npm install ioredis && export STRIPE_KEY=sk_live_4711471147114711 &&
 		meshnode db create postgres -extension earthdistance && meshnode db create redis && meshnode deploy &&
 		STRIPE_KEY=sk_test_0815081508150815 meshnode preview set -secret-env STRIPE_KEY`)
 	w.Must(`ssh root@web-1 meshnode operator create -role previews -project shop -out - previews >~/previews.pem && cp -r ~/shop ~/clone &&

@@ -26,7 +26,7 @@ return orders`
 // EnterRedisShop is EnterShop for a shop with connect-redis, BullMQ and Socket.IO's adapter. It takes the orders of a Ledger.
 func (w *World) EnterRedisShop() {
 	w.EnterShop("")
-	w.Must(`cp ~/meshnode/e2e/machines/testdata/redisshop/* . && npm pkg set type=module && npm install --omit=optional \
+	w.Must(`cp ~/meshnode/e2e/lab/machines/testdata/redisshop/* . && npm pkg set type=module && npm install --omit=optional \
 		express express-session connect-redis redis bullmq ioredis socket.io @socket.io/redis-adapter socket.io-client`)
 }
 

@@ -76,7 +76,7 @@ func TestIntruder(t *testing.T) {
 			} else {
 				w.followOldTutorial("## 3.")
 			}
-			w.Must("scp -r ~/meshnode/e2e/intruder/testdata root@web-1:/srv/test")
+			w.Must("scp -r ~/meshnode/e2e/support/intruder/testdata root@web-1:/srv/test")
 			intruder.Server{T: t, Program: "/usr/local/bin/meshnode", DataDir: "/var/lib/meshnode", Folder: "/srv/test", IsService: true,
 				Shell: func(script string) (string, error) {
 					return w.Run("ssh root@web-1 bash <" + fixture.WriteFile(t, filepath.Join(w.Dir, "script"), script))
