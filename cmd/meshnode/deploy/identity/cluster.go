@@ -25,7 +25,8 @@ func ReadSource(dir, file, stage string) spec.Source {
 // FetchProjects returns the cluster's projects. It refuses a server that is too old, which would misread a deploy.
 func FetchProjects(ctx context.Context, client *api.Client) (api.Projects, error) {
 	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
-	if api.CodeOf(err) == api.CodeNotFound || err == nil && all.Level < feature.Oldest {
+	isTooOld := err == nil && all.Level < feature.Oldest
+	if api.CodeOf(err) == api.CodeNotFound || isTooOld {
 		err = cmp.Or(client.CheckVersion(ctx), err)
 	}
 	return all, err
@@ -69,9 +70,11 @@ func FindDeployedApps(ctx context.Context, client *api.Client, q Query) (names [
 	for _, p := range all.Projects {
 		for _, a := range p.Apps {
 			app := apps[a.Name]
-			isKnown := a.From == origin || p.Recorded && slices.Contains(p.Source.Origins, origin)
-			if !isKnown || cmp.Or(q.Project, p.Name) != p.Name || app.Bundle.IsZero() || app.IsStaged() ||
-				!slices.ContainsFunc(app.Command, isScript) {
+			isKnown := a.From == origin || (p.Recorded && slices.Contains(p.Source.Origins, origin))
+			if !isKnown || cmp.Or(q.Project, p.Name) != p.Name {
+				continue
+			}
+			if app.Bundle.IsZero() || app.IsStaged() || !slices.ContainsFunc(app.Command, isScript) {
 				continue
 			}
 			name := spec.ShortName(p.Name, a.Name)

@@ -33,11 +33,13 @@ func (e evidence) isAlike() bool { return e.samePackage || e.sameName }
 
 func (c Claim) gatherEvidence(p api.Project) (e evidence) {
 	local, remote := c.Source.Origins, p.Source.Origins
-	e.sameRepository, e.sameFolder = local.Repositories().Overlaps(remote), local.Folders().Overlaps(remote)
+	e.sameRepository = local.Repositories().Overlaps(remote)
+	e.sameFolder = local.Folders().Overlaps(remote)
 	e.otherRepository = !e.sameRepository && len(local.Repositories()) > 0 && len(remote.Repositories()) > 0
 	e.sameName = local.SharesName(remote) && !local.IsOtherRepository(remote)
 	if c.Source.Package != "" && p.Source.Package != "" {
-		e.samePackage, e.otherPackage = c.Source.Package == p.Source.Package, c.Source.Package != p.Source.Package
+		e.samePackage = c.Source.Package == p.Source.Package
+		e.otherPackage = !e.samePackage
 	}
 	// Skip apps excluded by -only, whose local addresses are unknown.
 	compared := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool {
@@ -47,10 +49,12 @@ func (c Claim) gatherEvidence(p api.Project) (e evidence) {
 	// CI checks all projects out to one path, so distrust the path if only one side has a package name or a repository.
 	e.oneHasPackage = p.Recorded && (c.Source.Package == "") != (p.Source.Package == "")
 	if !e.sameAddress && (e.oneHasPackage || (len(local.Repositories()) > 0) != (len(remote.Repositories()) > 0)) {
-		e.sameFolder, e.sameName = false, local.Repositories().SharesName(remote) || local.SharesName(remote.Repositories())
+		e.sameFolder = false
+		e.sameName = local.Repositories().SharesName(remote) || local.SharesName(remote.Repositories())
 	}
 	isMain := func(a api.Outline) bool { return a.Kind == "" }
-	onlyHelpers := !slices.ContainsFunc(p.Apps, isMain) || len(c.AllNames) == len(c.Apps) && !slices.ContainsFunc(c.Apps, isMain)
+	deploysOnlyHelpers := len(c.AllNames) == len(c.Apps) && !slices.ContainsFunc(c.Apps, isMain)
+	onlyHelpers := !slices.ContainsFunc(p.Apps, isMain) || deploysOnlyHelpers
 	e.sharesApp = slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return c.hasApp(p, a) && (isMain(a) || onlyHelpers) })
 	return e
 }
@@ -81,16 +85,20 @@ func compareAddresses(local, remote []api.Outline) (same, other bool) {
 // matchProject decides whether the folder is project p. DESIGN.md has the rules as a table.
 func (c Claim) matchProject(p api.Project) verdict {
 	e := c.gatherEvidence(p)
-	sameCode := e.sameRepository || e.sameFolder && !e.otherRepository && (!e.otherPackage || e.sharesApp && !e.otherAddresses)
+	packageFits := !e.otherPackage || (e.sharesApp && !e.otherAddresses)
+	folderFits := e.sameFolder && !e.otherRepository && packageFits
+	sameCode := e.sameRepository || folderFits
+	sameCodeAndApp := sameCode && e.sharesApp
+	mayNameStageApp := c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp
 	switch {
 	// A stage (a copy of a project) is a separate project. Without an app file, though, -name may refer to a stage's app.
-	case c.Source.Stage != p.Source.Stage && !(c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp):
+	case c.Source.Stage != p.Source.Stage && !mayNameStageApp:
 		return otherProject
 	case len(p.Apps) == 0:
 		return c.matchDeletedProject(p, e, sameCode)
-	case sameCode && e.sharesApp && e.otherAddresses && c.mayBeColocated(p, e):
+	case sameCodeAndApp && e.otherAddresses && c.mayBeColocated(p, e):
 		return ambiguous
-	case sameCode && e.sharesApp:
+	case sameCodeAndApp:
 		return sameProject
 	case !sameCode && c.mayHaveMoved(p, e):
 		return ambiguous
@@ -100,7 +108,9 @@ func (c Claim) matchProject(p api.Project) verdict {
 		return matchOtherCode(e)
 	case e.sharesApp && e.otherAddresses:
 		return ambiguousIf(e.isAlike())
-	case e.sharesApp && (e.isAlike() || e.sameAddress || c.hasMainAppIn(p) && !e.oneHasPackage):
+	case e.sharesApp && (e.isAlike() || e.sameAddress):
+		return sameProject
+	case e.sharesApp && c.hasMainAppIn(p) && !e.oneHasPackage:
 		return sameProject
 	case e.sharesApp:
 		return ambiguous
@@ -115,18 +125,25 @@ func (c Claim) mayBeColocated(p api.Project, e evidence) bool {
 	if c.Source.File == spec.NoFile || p.Source.File == spec.NoFile {
 		return false
 	}
+	if p.Recorded && c.Source.File != p.Source.File {
+		return true
+	}
+	if e.sameRepository || e.samePackage {
+		return false
+	}
 	packageDiffers := c.Source.Package != "" && !p.Source.Origins.SharesName(spec.Origins{c.Source.Package})
 	byFlag := func(a api.Outline) bool { return a.HostsByFlag }
 	overridesFile := slices.ContainsFunc(c.Apps, byFlag) && !slices.ContainsFunc(p.Apps, byFlag) // the file's hosts may still match
-	return p.Recorded && c.Source.File != p.Source.File ||
-		!e.sameRepository && !e.samePackage && (packageDiffers || !overridesFile && slices.ContainsFunc(p.Apps, hasDataOrSecrets))
+	return packageDiffers || (!overridesFile && slices.ContainsFunc(p.Apps, hasDataOrSecrets))
 }
 
 // mayHaveMoved reports whether p has no recorded source, has exactly the folder's apps, and differs in repository or hosts, not both.
 func (c Claim) mayHaveMoved(p api.Project, e evidence) bool {
-	return !p.Recorded && e.otherRepository != e.otherAddresses && !e.sameAddress && len(p.Apps) == len(c.AllNames) &&
-		!slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.hasApp(p, a) }) &&
-		(e.sameFolder || slices.ContainsFunc(p.Apps, hasDataOrSecrets))
+	if p.Recorded || e.otherRepository == e.otherAddresses || e.sameAddress {
+		return false
+	}
+	sameApps := len(p.Apps) == len(c.AllNames) && !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.hasApp(p, a) })
+	return sameApps && (e.sameFolder || slices.ContainsFunc(p.Apps, hasDataOrSecrets))
 }
 
 func hasDataOrSecrets(a api.Outline) bool { return a.HasState }
@@ -140,25 +157,37 @@ func ambiguousIf(cond bool) verdict {
 
 // matchOtherCode handles a different repository or package, which may be a fork, a rename, or a copy of the same template.
 func matchOtherCode(e evidence) verdict {
-	if e.sharesApp && e.sameAddress && !e.otherPackage && (e.sameName || e.sameFolder && e.samePackage) {
+	appFits := e.sharesApp && !e.otherPackage
+	originFits := e.sameName || (e.sameFolder && e.samePackage)
+	if appFits && e.sameAddress && originFits {
 		return sameProject
 	}
-	return ambiguousIf(e.sameAddress && (e.sharesApp || e.isAlike()) || e.sharesApp && !e.otherAddresses && e.isAlike() && !e.otherPackage)
+	if e.sameAddress && (e.sharesApp || e.isAlike()) {
+		return ambiguous
+	}
+	return ambiguousIf(appFits && !e.otherAddresses && e.isAlike())
 }
 
 // matchRenamed handles the same code with different app names: either the apps were renamed, or this is a second instance.
 func (c Claim) matchRenamed(p api.Project) verdict {
+	sameFile := c.Source.File == p.Source.File
+	fileFits := !p.Recorded || p.Source.File == spec.NoFile || sameFile
 	sameProgram := false // not proof by itself: several projects may run one program, such as one per customer
 	for _, previous := range c.findRenamed(p) {
 		sameAddress, _ := compareAddresses(c.Apps, []api.Outline{previous})
 		if previous.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
-			if sameProgram = true; sameAddress && (!p.Recorded || p.Source.File == spec.NoFile || c.Source.File == p.Source.File) {
+			sameProgram = true
+			if sameAddress && fileFits {
 				return sameProject
 			}
 		}
 	}
-	return ambiguousIf(sameProgram || c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
-		slices.ContainsFunc(p.Apps, hasDataOrSecrets) && (len(p.Databases) > 0 || slices.ContainsFunc(c.Apps, hasDataOrSecrets)))
+	if sameProgram {
+		return ambiguous
+	}
+	sameRecordedFile := c.Source.File != spec.NoFile && p.Recorded && sameFile
+	needsData := len(p.Databases) > 0 || slices.ContainsFunc(c.Apps, hasDataOrSecrets)
+	return ambiguousIf(sameRecordedFile && slices.ContainsFunc(p.Apps, hasDataOrSecrets) && needsData)
 }
 
 // awaitsFirstDeploy reports whether "db create" has made the project.
@@ -168,13 +197,17 @@ func awaitsFirstDeploy(p api.Project) bool {
 
 func (c Claim) matchDeletedProject(p api.Project, e evidence, sameCode bool) verdict {
 	sharesName := slices.Contains(c.AllNames, p.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, p.Source.MainApp))
-	switch noFile := c.Source.File == spec.NoFile; {
-	case sameCode && (sharesName || awaitsFirstDeploy(p) && (c.Source.File == p.Source.File || p.Source.File == spec.NoFile)):
+	noFile := c.Source.File == spec.NoFile
+	sameFile := c.Source.File == p.Source.File
+	awaitsThisFile := awaitsFirstDeploy(p) && (sameFile || p.Source.File == spec.NoFile)
+	mayBeSameCode := e.isAlike() && !e.otherRepository && !e.otherPackage
+	switch {
+	case sameCode && (sharesName || awaitsThisFile):
 		return sameProject
-	case sameCode, !sharesName && e.isAlike() && !e.otherRepository && !e.otherPackage:
-		return ambiguousIf(len(p.Databases) > 0 || !noFile && c.Source.File == p.Source.File &&
-			slices.ContainsFunc(c.Apps, func(a api.Outline) bool { return a.HasState }))
-	case !sharesName || e.otherPackage || e.otherRepository && !e.sameName:
+	case sameCode, !sharesName && mayBeSameCode:
+		mayOwnState := !noFile && sameFile && slices.ContainsFunc(c.Apps, func(a api.Outline) bool { return a.HasState })
+		return ambiguousIf(len(p.Databases) > 0 || mayOwnState)
+	case !sharesName, e.otherPackage, e.otherRepository && !e.sameName:
 		return otherProject
 	case !e.otherRepository && (e.isAlike() || noFile):
 		return sameProject
@@ -192,14 +225,22 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 		return nil
 	}
 	replaces := func(app, old api.Outline) bool {
-		same := app.SharesAddress(old)
-		implicitAddr := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
-		hasAddress := len(app.Sites)+len(app.Ports) > 0 || len(old.Sites)+len(old.Ports) > 0 && !implicitAddr
 		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rolled-back rename leaves its app stopped
 			return spec.MatchesName(p.Name, a.Name, app.Name) && (!a.Stopped || old.Stopped)
 		})
-		return isNew && !c.hasApp(p, old) && app.Kind == old.Kind &&
-			(same || !hasAddress && app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File))
+		if !isNew || c.hasApp(p, old) || app.Kind != old.Kind {
+			return false
+		}
+		if app.SharesAddress(old) {
+			return true
+		}
+		implicitAddr := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
+		hadAddress := len(old.Sites)+len(old.Ports) > 0 && !implicitAddr
+		hasAddress := len(app.Sites)+len(app.Ports) > 0
+		if hasAddress || hadAddress {
+			return false
+		}
+		return app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File)
 	}
 	pairs := make(map[string]api.Outline)
 	for _, app := range c.Apps {

@@ -85,12 +85,15 @@ func (c Claim) chooseProject(all api.Projects) (Decision, error) {
 			return Decision{}, err
 		}
 	}
+	isNamedByFile := c.Name != "" && !c.ByFlag
+	isForeign := exists && !c.ByFlag && c.Source.Origins.IsOtherRepository(named.Source.Origins)
+	isDeployed := len(same) > 0 && len(same[0].Apps) > 0
 	switch {
-	case exists && !c.ByFlag && c.Source.Origins.IsOtherRepository(named.Source.Origins) && c.gatherEvidence(named).otherAddresses:
+	case isForeign && c.gatherEvidence(named).otherAddresses:
 		return Decision{}, c.ambiguityError(named, "has that name, but comes from another repository and has other addresses")
 	case exists:
 		return c.joinProjects([]api.Project{named}, all), nil
-	case c.Name != "" && !c.ByFlag && len(same) > 0 && len(same[0].Apps) > 0 && !c.gatherEvidence(same[0]).otherAddresses:
+	case isNamedByFile && isDeployed && !c.gatherEvidence(same[0]).otherAddresses:
 		return Decision{}, api.Errorf(api.CodeConflict, fmt.Sprintf("to keep it, write project: %s; for a second one beside it: "+
 			"-project %s",
 			c.trimStage(same[0].Name), api.ShellQuote(c.trimStage(c.Name))),
@@ -151,13 +154,17 @@ func (c Claim) orderedNames() (names []string) {
 
 // hasConflict reports whether several projects compete for the folder, rather than each holding different, separately deployed apps.
 func (c Claim) hasConflict(projects []api.Project) bool {
+	if len(projects) < 2 {
+		return false
+	}
 	seen := make(map[string]bool)
 	for _, p := range projects {
-		if len(projects) > 1 && !c.gatherEvidence(p).sharesApp {
+		if !c.gatherEvidence(p).sharesApp {
 			return true
 		}
 		for _, a := range p.Apps {
-			if short := spec.ShortName(p.Name, a.Name); len(projects) > 1 && c.hasApp(p, a) && (seen[short] || short != a.Name) {
+			short := spec.ShortName(p.Name, a.Name)
+			if c.hasApp(p, a) && (seen[short] || short != a.Name) {
 				return true
 			}
 			seen[a.Name] = true
@@ -234,13 +241,15 @@ func (c Claim) findForeignInPlace(all api.Projects) (foreign []api.Project) {
 	for _, a := range all.InPlace {
 		i := slices.IndexFunc(groups, func(g api.Project) bool { return a.From != "/" && project.AreNested(g.Source.Origins[0], a.From) })
 		if i < 0 {
-			i, groups = len(groups), append(groups, api.Project{Source: spec.Source{Origins: spec.Origins{a.From}, Stage: c.Source.Stage}})
+			i = len(groups)
+			groups = append(groups, api.Project{Source: spec.Source{Origins: spec.Origins{a.From}, Stage: c.Source.Stage}})
 		}
 		groups[i].Apps = append(groups[i].Apps, a)
 	}
 	return slices.DeleteFunc(groups, func(g api.Project) bool {
 		e := c.gatherEvidence(g)
-		return e.sameFolder || e.sameName || e.sharesApp && !e.otherAddresses
+		sameApp := e.sharesApp && !e.otherAddresses
+		return e.sameFolder || e.sameName || sameApp
 	})
 }
 
@@ -283,9 +292,9 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 // isNameFree reports whether a new project may use name. Other projects' app names are taken too, because commands accept both.
 func (c Claim) isNameFree(name string, all api.Projects) bool {
 	for _, p := range append(slices.Clone(all.Projects), api.Project{Apps: all.InPlace}) {
-		if p.Name == name || slices.ContainsFunc(p.Apps, func(a api.Outline) bool {
-			return a.Folder == name || a.Name == name && (p.Name != "" || !slices.Contains(c.AllNames, name))
-		}) {
+		isOwnInPlace := p.Name == "" && slices.Contains(c.AllNames, name)
+		usesName := func(a api.Outline) bool { return a.Folder == name || (a.Name == name && !isOwnInPlace) }
+		if p.Name == name || slices.ContainsFunc(p.Apps, usesName) {
 			return false
 		}
 	}
@@ -308,12 +317,15 @@ func (c Claim) ambiguityError(p api.Project, reason string) error {
 // checkNotMerged fails if an older meshnode deployed two folders into p, whose migrations may then hold the other folder's secrets. It
 // compares the current (From) and past (Earlier) origins of the long-running apps (empty Kind).
 func (c Claim) checkNotMerged(p api.Project) error {
+	if p.Recorded {
+		return nil
+	}
 	var local, foreign *api.Outline
 	for i, a := range p.Apps {
 		from := spec.Origins{a.From}
 		isLocal := c.Source.Origins.SharesName(from) && !c.Source.Origins.IsOtherRepository(from)
 		switch {
-		case p.Recorded || a.Kind != "" || a.Stopped || a.From == "":
+		case a.Kind != "" || a.Stopped || a.From == "":
 		case isLocal && c.hasApp(p, a):
 			local = &p.Apps[i]
 		case !isLocal && !c.hasApp(p, a) && !slices.ContainsFunc(p.Apps, func(own api.Outline) bool {

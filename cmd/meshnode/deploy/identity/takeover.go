@@ -17,12 +17,13 @@ func (c Claim) checkTakeover(p api.Project) error {
 	}
 	lost, keepsAny := c.findLostHosts(p)
 	e := c.gatherEvidence(p)
+	isOtherPackagesApp := e.sharesApp && e.otherPackage && !e.sameAddress
 	switch {
 	case len(lost) > 0 && !keepsAny:
 		return c.ambiguityError(p, "would lose "+strings.Join(lost, ", ")+", and was never deployed from this folder")
 	case !keepsAny && e.sharesApp && e.otherAddresses:
 		return c.ambiguityError(p, "has other addresses, and was never deployed from this folder")
-	case e.sharesApp && e.otherPackage && !e.sameAddress && c.Name == "":
+	case isOtherPackagesApp && c.Name == "":
 		return c.ambiguityError(p, "is the package "+p.Source.Package+", and was never deployed from this folder")
 	}
 	return nil
@@ -78,7 +79,8 @@ func (c Claim) checkNames(id Decision, all api.Projects) error {
 	for _, p := range all.Projects {
 		for _, a := range p.Apps {
 			isTaken := id.IsNew && c.Source.File == spec.NoFile && a.Name == c.Source.MainApp
-			if isTaken || isReplacedByGuess(a) && a.From != "" && !slices.Contains(p.Source.Origins, origin) {
+			replacesForeign := isReplacedByGuess(a) && a.From != "" && !slices.Contains(p.Source.Origins, origin)
+			if isTaken || replacesForeign {
 				return api.Errorf(api.CodeConflict,
 					"to have both, give this one a -project of its own; to replace the other one: -project "+
 						api.ShellQuote(c.trimStage(p.Name)), "there is an app %s already, from %s, and this one comes from %s", a.Name,
