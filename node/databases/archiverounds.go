@@ -73,7 +73,10 @@ func (m *backups) pruneArchive(ctx context.Context) error {
 func (m *backups) tryArchives(ctx context.Context, progress io.Writer, isDue func(record) bool) (err error) {
 	tried := make(map[string]proof)
 	for _, r := range m.listBackedUp() {
-		if r.Engine != spec.Postgres || !m.hasServer(r) || !isDue(r) || !m.servers.isUp(r.Node) {
+		if r.Engine != spec.Postgres || !m.hasServer(r) {
+			continue
+		}
+		if !isDue(r) || !m.servers.isUp(r.Node) {
 			continue
 		}
 		result, isTried := tried[r.Node]

@@ -52,7 +52,9 @@ func findHolders(c api.DatabaseCopy, files map[string][]api.DatabaseCopy, isMemb
 		if hasFile {
 			holders = append(holders, node)
 		}
-		mayReturn = mayReturn || !hasAnswered && isMember(node)
+		if !mayReturn && !hasAnswered {
+			mayReturn = isMember(node)
+		}
 	}
 	return holders, mayReturn
 }
@@ -115,10 +117,12 @@ func (m *backups) listFindings(now time.Time) (found []api.Warning) {
 }
 
 func (m *backups) judgeLastBackup(r record, now time.Time) []api.Warning {
-	about, last := findings.App(r.App), r.findLastBackup()
+	about := findings.App(r.App)
+	last := r.findLastBackup()
 	holders := m.listHolders(last)
+	since := cmp.Or(last.Time, r.Created)
 	var found api.Warning
-	switch since := cmp.Or(last.Time, r.Created); {
+	switch {
 	case !m.hasServer(r):
 		found = findings.DatabaseLost.New(about, r.Node, api.FormatDatabaseCommand("restore", r.DatabaseID))
 	case r.Problem != "":
@@ -131,12 +135,17 @@ func (m *backups) judgeLastBackup(r record, now time.Time) []api.Warning {
 		found = findings.BackupDamaged.New(findings.App(r.App, last.Node))
 	case last.Reason != "":
 		found = findings.BackupUnproven.New(about, last.Reason)
-	case slices.Equal(m.listServers(r), holders) && len(holders) == 1 && len(m.servers.listNames()) > 1 && now.Sub(since) > time.Minute:
+	case m.isOnlyBeside(r, holders) && now.Sub(since) > time.Minute:
 		found = findings.BackupBeside.New(about)
 	default:
 		return nil
 	}
 	return []api.Warning{found}
+}
+
+// isOnlyBeside reports whether the database's one server alone holds a backup, although the cluster has others.
+func (m *backups) isOnlyBeside(r record, holders []string) bool {
+	return slices.Equal(m.listServers(r), holders) && len(holders) == 1 && len(m.servers.listNames()) > 1
 }
 
 // judgeSize reports a dump that has shrunk, until the data is back or an operator has taken another backup.

@@ -119,7 +119,7 @@ func (m *instances) checkDatabase(ctx context.Context, r record, shares []share)
 		return nil
 	}
 	free, total, err := measureDisk(r.Folder())
-	if err != nil || r.Engine == spec.Postgres && len(m.listServers(r)) > 1 {
+	if err != nil || (r.Engine == spec.Postgres && len(m.listServers(r)) > 1) {
 		free = total // the checks of the folder and of each member's disk report that
 	}
 	return judgeShare(own, append(shares, own), free, total)

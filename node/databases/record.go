@@ -79,9 +79,12 @@ func update[T any](ctx context.Context, m *records, name string, edit func(*T) e
 
 func (m *records) saveSecret(ctx context.Context, secret fsm.Secret, value any) error {
 	text, err := json.Marshal(value)
-	isGone := reflect.ValueOf(value).IsZero()
-	if err != nil || isGone && secret.PrevModified == 0 {
+	if err != nil {
 		return err
+	}
+	isGone := reflect.ValueOf(value).IsZero()
+	if isGone && secret.PrevModified == 0 {
+		return nil
 	}
 	if !isGone {
 		secret.Text = m.opts.Keys.SealShared(secret.Name, string(text))

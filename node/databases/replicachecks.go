@@ -47,12 +47,18 @@ func (m *replicator) checkCommits(ctx context.Context, set api.ReplicaSet, clien
 		isStuck, err = tryCommit(ctx, engine.Commit, func(ctx context.Context) uint64 { return client.FindReceived(ctx, set.Members) })
 	}
 	// Once Patroni has begun to stop it, a commit fails at once.
-	isStuck = isStuck || err != nil && ctx.Err() == nil && (m.cannotCommit.Load() || m.isDiskHanging())
+	if !isStuck && err != nil && ctx.Err() == nil {
+		isStuck = m.cannotCommit.Load() || m.isDiskHanging()
+	}
 	if !m.cannotCommit.Swap(isStuck) {
 		m.stuckSince = time.Now()
 	}
+	if !isStuck {
+		return
+	}
 	// Patroni can neither stop such a PostgreSQL, nor does it let go of its key meanwhile.
-	if !isStuck || !m.isDiskHanging() && time.Since(m.stuckSince) < demoteTimeout || !m.hasSuccessor(ctx, set) {
+	mayStillDemote := !m.isDiskHanging() && time.Since(m.stuckSince) < demoteTimeout
+	if mayStillDemote || !m.hasSuccessor(ctx, set) {
 		return
 	}
 	if engine.KillMember() {
@@ -75,7 +81,10 @@ func tryCommit(ctx context.Context, commit func(context.Context) error, findRece
 	hasTimedOut := err != nil && limited.Err() != nil
 	cancel()
 	wg.Wait()
-	return hasTimedOut && ctx.Err() == nil && before > 0 && findReceived(ctx) == before, err
+	if !hasTimedOut || ctx.Err() != nil {
+		return false, err
+	}
+	return before > 0 && findReceived(ctx) == before, err
 }
 
 // hasSuccessor also needs the third member, without which etcd has no majority.

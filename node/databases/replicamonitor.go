@@ -87,22 +87,29 @@ func (m *replicator) checkReplica(ctx context.Context, set api.ReplicaSet, clien
 	if !r.IsStalled {
 		m.stalledChecks = 0
 	}
-	m.isHanging.Store(err != nil && limited.Err() != nil || m.stalledChecks >= stallChecks)
+	hasTimedOut := err != nil && limited.Err() != nil
+	m.isHanging.Store(hasTimedOut || m.stalledChecks >= stallChecks)
 	wg.Wait()
-	r.IsRunning, r.IsSynchronous, r.Blocked = err == nil, in.IsSynchronous, *cmp.Or(m.blocked.Load(), new(map[string]uint16))
+	r.IsRunning = err == nil
+	r.IsSynchronous = in.IsSynchronous
+	r.Blocked = *cmp.Or(m.blocked.Load(), new(map[string]uint16))
 	r.Problem = m.describeProblem(in, etcdErr, patroniErr, err)
 	if isDiskFull() && !m.isDiskHanging() {
-		r.Problem, r.IsFull = "the disk is full", r.Problem == ""
+		r.IsFull = r.Problem == ""
+		r.Problem = "the disk is full"
 	}
 	before := cmp.Or(m.replica.Load(), &r)
 	if err != nil && in.IsPrimary() && in.State == replicas.Running { // the sessions that are open still work
-		r.IsPrimary, r.Timeline, r.Lags = true, in.Timeline, before.Lags
+		r.IsPrimary = true
+		r.Timeline = in.Timeline
+		r.Lags = before.Lags
 	}
 	m.replica.Store(&r)
 	if before.Problem != r.Problem || before.IsSynchronous != r.IsSynchronous || len(before.Blocked) != len(r.Blocked) {
 		m.opts.OnChange()
 	}
-	if r.IsPrimary && in.IsPrimary() && r.Timeline >= set.Timeline && (set.Primary != self.Node || r.Timeline > set.Timeline) {
+	isUnrecorded := r.Timeline > set.Timeline || (r.Timeline == set.Timeline && set.Primary != self.Node)
+	if r.IsPrimary && in.IsPrimary() && isUnrecorded {
 		m.recordPrimary(limited, set, r.Timeline)
 	}
 }

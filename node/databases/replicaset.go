@@ -55,7 +55,8 @@ func (m *replicator) updateReplicaSet(ctx context.Context, known api.ReplicaSet,
 		}
 		isSame := set.Revision == known.Revision && (set.Name == known.Name || set.Name == "")
 		edit(set)
-		if !isSame || set.Name != "" && !set.Has(set.Primary) {
+		lacksPrimary := set.Name != "" && !set.Has(set.Primary)
+		if !isSame || lacksPrimary {
 			return api.Errorf(api.CodeConflict, "repeat the command", "the replicas have changed meanwhile")
 		}
 		return nil

@@ -18,10 +18,14 @@ const maxFormer = 50
 
 func (m *instances) restore(ctx context.Context, j job, r record) error {
 	err := m.runAt(ctx, j.Node, peerRestore, j)
-	if err == nil && m.hasServer(r) && r.Node != j.Node && m.runAt(ctx, r.Node, peerRetire, j.withStreams(nil, j.Out)) != nil {
+	if err != nil {
+		return err
+	}
+	hasMoved := m.hasServer(r) && r.Node != j.Node
+	if hasMoved && m.runAt(ctx, r.Node, peerRetire, j.withStreams(nil, j.Out)) != nil {
 		j.report("the previous data stays on %s, in %s", r.Node, r.Folder())
 	}
-	return err
+	return nil
 }
 
 func (m *instances) restoreHere(ctx context.Context, j job, r record) error {

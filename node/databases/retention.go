@@ -89,7 +89,8 @@ func (r *record) expireBackups(now time.Time) (expired []api.DatabaseCopy) {
 func (r *record) expireUnproven(node string) (expired []api.DatabaseCopy) {
 	newest := findFirst(r.Unproven).Name
 	r.Unproven = slices.DeleteFunc(r.Unproven, func(c api.DatabaseCopy) bool {
-		isExpired := c.Name != newest && c.Kind != api.BackupManual && c.HeldNights == 0 && slices.Contains(c.ListNodes(), node)
+		isKept := c.Name == newest || c.Kind == api.BackupManual || c.HeldNights != 0
+		isExpired := !isKept && slices.Contains(c.ListNodes(), node)
 		if isExpired {
 			expired = append(expired, c)
 		}

@@ -81,12 +81,16 @@ func (m *backups) takeDueBackups(ctx context.Context) error {
 	j.Kind = api.BackupNightly
 	err := m.backUpAll(ctx, j, func(r record) bool {
 		last := r.findLastBackup()
-		return r.Problem != "" || isBeforeNight(cmp.Or(last.Time, r.Created), m.now()) ||
-			last.Name != "" && len(m.listHolders(last)) == 0
+		if r.Problem != "" || isBeforeNight(cmp.Or(last.Time, r.Created), m.now()) {
+			return true
+		}
+		return last.Name != "" && len(m.listHolders(last)) == 0
 	})
 	for _, r := range m.listBackedUp() {
 		for i, c := range r.ListBackups() {
-			if m.hasServer(r) && (i == 0 || c.Name == findFirst(r.Backups).Name || c.HeldNights > 0 || c.Kind == api.BackupManual) {
+			isNewest := i == 0 || c.Name == findFirst(r.Backups).Name
+			isHeld := c.HeldNights > 0 || c.Kind == api.BackupManual
+			if m.hasServer(r) && (isNewest || isHeld) {
 				err = errors.Join(err, m.addSecondCopy(ctx, r, c))
 			}
 		}
@@ -131,12 +135,17 @@ func (m *backups) backUpAll(ctx context.Context, j job, isDue func(record) bool)
 			continue
 		}
 		failure := m.backUp(ctx, j, r)
-		err, hasNew = errors.Join(err, failure), hasNew || failure == nil || errors.Is(failure, errUnproven)
+		err = errors.Join(err, failure)
+		if failure == nil || errors.Is(failure, errUnproven) {
+			hasNew = true
+		}
 	}
 	site, loadErr := m.loadOffSite()
 	mayBeComplete := !slices.ContainsFunc(m.servers.listNames(), func(node string) bool { return !m.servers.isUp(node) }) &&
 		!slices.ContainsFunc(m.listBackedUp(), func(r record) bool { return !r.isIncomplete() && r.isOutdated(m.now()) })
-	isSetDue := hasNew || site.Problem != "" && mayBeComplete || isBeforeNight(site.Uploaded, m.now()) || site.KeyHash != m.hashKey()
+	isRetryDue := site.Problem != "" && mayBeComplete
+	isSetDue := hasNew || isRetryDue ||
+		isBeforeNight(site.Uploaded, m.now()) || site.KeyHash != m.hashKey()
 	if site.URL != "" && (isSetDue || m.isMissingOffSite(site)) {
 		err = errors.Join(err, m.backUpOffSite(ctx, j, site))
 	}
@@ -149,7 +158,8 @@ func (m *backups) isMissingOffSite(site offSite) bool {
 		all := r.ListBackups()
 		isStage := m.config.State().Sources[r.Project].Stage != ""
 		isOffSite := slices.ContainsFunc(all, func(c api.DatabaseCopy) bool { return c.OffSite != "" })
-		return m.hasServer(r) && !isStage && len(all) > 0 && !isOffSite
+		isOnlyOnSite := len(all) > 0 && !isOffSite
+		return m.hasServer(r) && !isStage && isOnlyOnSite
 	})
 }
 
@@ -160,7 +170,8 @@ func (r record) isOutdated(now time.Time) bool {
 
 var errUnproven = errors.New("it is kept, but unproven")
 
-// backUp leaves a dump on two servers. A test restore that fails is repeated on the other servers, which may have more room or newer programs.
+// backUp leaves a dump on two servers. A test restore that fails is repeated on the other servers, which may have more room or
+// newer programs.
 func (m *backups) backUp(ctx context.Context, j job, r record) error {
 	limited, cancel := context.WithTimeoutCause(ctx, backupTimeout, errBackupTimeout)
 	defer cancel()
@@ -185,7 +196,10 @@ func (m *backups) backUp(ctx context.Context, j job, r record) error {
 		j.report("warning: %s", summarize(err))
 	}
 	for _, node := range m.rankServers(r) {
-		if taken.Reason == "" || node != taken.Node && m.runAt(limited, node, peerProve, j.withCopy(taken.Name)) == nil {
+		if taken.Reason == "" {
+			return m.config.CatchUp(ctx)
+		}
+		if node != taken.Node && m.runAt(limited, node, peerProve, j.withCopy(taken.Name)) == nil {
 			return m.config.CatchUp(ctx)
 		}
 	}

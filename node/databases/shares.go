@@ -46,7 +46,8 @@ func (m *instances) shareInstance(ctx context.Context) []share {
 	defer cancel()
 	for i, s := range shares {
 		want := planLimits(s, shares, free, total)
-		want.IsReadOnly = s.Name == culprit || s.IsReadOnly && len(shares) > 1 && !hasRoomForReserve(free, total)
+		staysReadOnly := s.IsReadOnly && len(shares) > 1 && !hasRoomForReserve(free, total)
+		want.IsReadOnly = s.Name == culprit || staysReadOnly
 		if want == s.Limits {
 			continue
 		}

@@ -66,8 +66,10 @@ func decideSwitchover(members []memberFacts, isStopping bool) switchover {
 		}
 		for _, mayBeUnfit := range []bool{false, isUrgent} {
 			for _, to := range members {
-				isFit := !to.isDrained && (!to.hasProblem || to.isFull && from.isFull && from.isDrained)
-				if to.node != from.node && to.isUp && to.isStandby && (isFit || mayBeUnfit) {
+				isNoWorse := to.isFull && from.isFull && from.isDrained
+				isFit := !to.isDrained && (!to.hasProblem || isNoWorse)
+				canTakeOver := to.node != from.node && to.isUp && to.isStandby
+				if canTakeOver && (isFit || mayBeUnfit) {
 					return switchover{from.node, to.node, reason}
 				}
 			}
@@ -105,7 +107,10 @@ func (m *replicator) handOverPostgres(ctx context.Context) {
 	// Patroni lets go of a standby without a pause in commits only once it has recorded that standby as synchronous.
 	for hasMoved || slices.ContainsFunc(set.Members, runsElsewhere) {
 		in, err := client.Inspect(ctx, set.Find(m.self))
-		if err != nil && !hasMoved || in.IsSynchronous || in.State == replicas.Copying || !tick.Sleep(ctx, time.Second/2) {
+		if err != nil && !hasMoved {
+			return
+		}
+		if in.IsSynchronous || in.State == replicas.Copying || !tick.Sleep(ctx, time.Second/2) {
 			return
 		}
 	}
@@ -113,7 +118,8 @@ func (m *replicator) handOverPostgres(ctx context.Context) {
 
 // switchOver asks the members' Patronis only if one of them may have to give the primary up.
 func (m *replicator) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, isStopping bool) (hasMoved bool) {
-	members, mayBeDue := m.listMemberFacts(set), false
+	members := m.listMemberFacts(set)
+	mayBeDue := false
 	for i, f := range members {
 		members[i].isHanging = f.isSelf && (m.isHanging.Load() || m.cannotCommit.Load())
 		members[i].isFull = f.isSelf && isDiskFull()
@@ -130,19 +136,25 @@ func (m *replicator) switchOver(ctx context.Context, set api.ReplicaSet, client 
 			in, _ := client.Inspect(ctx, set.Find(f.node))
 			members[i].isStandby = in.IsSynchronous
 			report := cmp.Or(reports[f.node].Replica, &api.LocalReplica{})
-			members[i].hasProblem, members[i].isFull = report.Problem != "", report.IsFull
+			members[i].hasProblem = report.Problem != ""
+			members[i].isFull = report.IsFull
 		}
 	}
 	change := decideSwitchover(members, isStopping)
 	if change.to == "" {
 		return false
 	}
-	if change.from == m.self && !m.isHanging.Load() && !m.cannotCommit.Load() && !isDiskFull() {
+	if change.from == m.self && m.canWrite() {
 		m.restarts.add(postgresInstance().Unit(), fmt.Sprint("timeline ", set.Timeline))
 	}
 	err := client.SwitchOver(ctx, set.Find(change.from), set.Find(change.to))
 	m.opts.Logger.Info("asked Patroni for a switchover", "node", change.from, "peer", change.to, "reason", change.reason, "err", err)
 	return err == nil
+}
+
+// canWrite reports whether this server's PostgreSQL answers, commits, and has room.
+func (m *replicator) canWrite() bool {
+	return !m.isHanging.Load() && !m.cannotCommit.Load() && !isDiskFull()
 }
 
 func (m *replicator) listMemberFacts(set api.ReplicaSet) (members []memberFacts) {
