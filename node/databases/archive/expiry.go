@@ -113,7 +113,8 @@ func (l Log) listOutdated(place string, e copies.Expiry) []copies.Object {
 	var longest Piece
 	for _, p := range l.Pieces {
 		isMerged := p.Timeline == longest.Timeline && p.End <= longest.End
-		isOutdated[p.Name()] = p.End <= start || isMerged && longest.Until < e.Now.Unix()-mergeGrace
+		isSuperseded := isMerged && longest.Until < e.Now.Unix()-mergeGrace
+		isOutdated[p.Name()] = p.End <= start || isSuperseded
 		if !isMerged {
 			longest = p
 		}
