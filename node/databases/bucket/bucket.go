@@ -42,8 +42,13 @@ func New(address string, keys ...string) (*Bucket, error) {
 	at := strings.LastIndex(rest, "@")
 	id, secret, _ := strings.Cut(rest[:max(at, 0)], ":")
 	unescaped, _ := url.PathUnescape(secret) // "" if it is not escaped
+	hasCredentials := id != "" && secret != ""
+	isHTTP := scheme == "https" || scheme == "http"
+	if !hasCredentials || !isHTTP {
+		return nil, errAddress
+	}
 	u, err := url.Parse("//" + rest[at+1:])
-	if err != nil || id == "" || secret == "" || scheme != "https" && scheme != "http" || strings.Trim(u.Path, "/") == "" {
+	if err != nil || strings.Trim(u.Path, "/") == "" {
 		return nil, errAddress
 	}
 	b := &Bucket{keys: keys}
