@@ -182,11 +182,14 @@ func (l *loader) reportPreload(ctx context.Context, extension string) {
 
 // isDispensable reports whether an import goes on without a statement that has failed with this code.
 func (l *loader) isDispensable(s sqldump.Statement, code string) bool {
-	lacksTable := code == undefinedTable || code == undefinedSchema
-	if code == "" || l.keepsRoles() || l.conn.TxStatus() != 'I' || s.AddsRows() && !lacksTable {
+	if code == "" || l.keepsRoles() || l.conn.TxStatus() != 'I' {
 		return false
 	}
-	return s.BelongsToProvider(l.isSupabase) || lacksTable && s.RefersToProviderUsers()
+	lacksTable := code == undefinedTable || code == undefinedSchema
+	if s.AddsRows() && !lacksTable {
+		return false
+	}
+	return s.BelongsToProvider(l.isSupabase) || (lacksTable && s.RefersToProviderUsers())
 }
 
 func cutMinor(version string) string {

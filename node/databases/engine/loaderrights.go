@@ -63,7 +63,8 @@ func (l *loader) applyGrant(ctx context.Context, s sqldump.Statement) error {
 		return nil
 	}
 	text, isOnDatabase := s.RenameDatabase(l.database)
-	if !l.keepsRoles() || isOnDatabase && !l.IsOwn && l.owner != l.Name {
+	opensOtherDatabase := isOnDatabase && !l.IsOwn && l.owner != l.Name
+	if !l.keepsRoles() || opensOtherDatabase {
 		l.leaveOut(s.Describe())
 		return nil
 	}
