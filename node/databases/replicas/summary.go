@@ -56,10 +56,11 @@ func Summarize(set api.ReplicaSet, app string, reports map[string]api.LocalStatu
 func addBlockedPaths(state *api.Replication, reports map[string]api.LocalStatus) {
 	before := api.Replication{Members: slices.Clone(state.Members)}
 	for i, m := range before.Members {
+		mayBeBlamed := m.Problem == "" || (m.Role != api.ReplicaDown && !m.IsFull)
 		var missed []string
 		for _, other := range before.Members {
 			port := reports[m.Node].FindReplica(state.App).Blocked[other.Node]
-			if port != 0 && other.Problem == "" && (m.Problem == "" || m.Role != api.ReplicaDown && !m.IsFull) {
+			if port != 0 && other.Problem == "" && mayBeBlamed {
 				state.Members[i].Problem = fmt.Sprintf("port %d of %s does not answer", port, other.Node)
 				missed = append(missed, other.Node)
 			}
