@@ -44,7 +44,7 @@ func (s Statement) BelongsToProvider(isSupabase bool) bool {
 	}
 	for _, text := range []string{strings.ReplaceAll(firstLine, "pg_catalog.", ""), findGroup(triggerRE, s.SQL, 1)} {
 		schema := unquote(findGroup(qualifiedRE, text, 1))
-		if providerSchemaRE.MatchString(schema) || isSupabase && supabaseSchemaRE.MatchString(schema) {
+		if providerSchemaRE.MatchString(schema) || (isSupabase && supabaseSchemaRE.MatchString(schema)) {
 			return true
 		}
 	}
@@ -87,23 +87,28 @@ func (p Policy) IsDispensable(isSupabase bool, guarded []string) bool {
 // AdaptPolicies turns another server's policies into ones for the single role of a project, so that it sees no more than any one role did.
 // guarded are the tables whose policies may have been meant for the app. Unless isSupabase, a function like auth.uid() is the app's own.
 func AdaptPolicies(all []Policy, isSupabase bool) (kept, leftOut []Policy, guarded []string) {
-	roles, isOpen := make(map[string]bool), make(map[string]bool)
+	roles := make(map[string]bool)
+	isOpen := make(map[string]bool)
 	for _, p := range all {
 		for _, role := range slices.DeleteFunc(slices.Clone(p.roles), providerRoleRE.MatchString) {
 			roles[role] = true
 		}
-		isOpen[p.Table] = isOpen[p.Table] || len(p.roles) == 0 && !p.isRestrictive
+		if len(p.roles) == 0 && !p.isRestrictive {
+			isOpen[p.Table] = true
+		}
 	}
 	for _, p := range all {
 		hasAppRole := slices.ContainsFunc(p.roles, func(role string) bool { return roles[role] })
 		isForProvider := isSupabase && providerLoginRE.MatchString(p.SQL)
-		if (hasAppRole || len(p.roles) == 0 && !isForProvider) && !slices.Contains(guarded, p.Table) {
+		mayBeForApp := hasAppRole || (len(p.roles) == 0 && !isForProvider)
+		if mayBeForApp && !slices.Contains(guarded, p.Table) {
 			guarded = append(guarded, p.Table)
 		}
+		revealsNoMore := p.isRestrictive || (len(roles) == 1 && !isOpen[p.Table])
 		switch {
 		case len(p.roles) == 0:
 			kept = append(kept, p)
-		case hasAppRole && (p.isRestrictive || len(roles) == 1 && !isOpen[p.Table]):
+		case hasAppRole && revealsNoMore:
 			p.SQL = policyRE.ReplaceAllString(p.SQL, "${1}")
 			kept = append(kept, p)
 		default:
@@ -116,10 +121,15 @@ func AdaptPolicies(all []Policy, isSupabase bool) (kept, leftOut []Policy, guard
 // isReadByAll reports whether the policies of a table hide no row. Forcing them would only stop the app's writes.
 func isReadByAll(table string, all []Policy) (isOpen bool) {
 	for _, p := range all {
-		if p.Table == table && p.isRestrictive {
+		if p.Table != table {
+			continue
+		}
+		if p.isRestrictive {
 			return false
 		}
-		isOpen = isOpen || p.Table == table && len(p.roles) == 0 && strings.HasSuffix(p.SQL, " FOR SELECT USING (true);")
+		if len(p.roles) == 0 && strings.HasSuffix(p.SQL, " FOR SELECT USING (true);") {
+			isOpen = true
+		}
 	}
 	return isOpen
 }

@@ -39,7 +39,8 @@ func (o *outline) admit(text string, kind Kind) (bool, error) {
 		o.open--
 	case heading.MatchString(text):
 		o.open++
-	case text == "" || strings.HasPrefix(text, "--") || ignored.MatchString(text) || tooStrict.MatchString(text):
+	case text == "" || strings.HasPrefix(text, "--"):
+	case ignored.MatchString(text) || tooStrict.MatchString(text):
 	case strings.HasPrefix(text, `\connect `):
 		o.hasChanged = o.hasTables
 	case text[0] == '\\':

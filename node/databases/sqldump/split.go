@@ -29,7 +29,18 @@ type splitter struct {
 }
 
 func isWordByte(b byte) bool {
-	return b == '_' || b == '$' || b >= 0x80 || b >= '0' && b <= '9' || b|0x20 >= 'a' && b|0x20 <= 'z'
+	isDigit := b >= '0' && b <= '9'
+	isLetter := b >= 0x80 || (b|0x20 >= 'a' && b|0x20 <= 'z')
+	isSymbol := b == '_' || b == '$'
+	return isLetter || isDigit || isSymbol
+}
+
+// hasEscapePrefix reports whether the quote at i follows a lone E, as in E'\n'.
+func hasEscapePrefix(line []byte, i int) bool {
+	if i == 0 || line[i-1]|0x20 != 'e' {
+		return false
+	}
+	return i == 1 || !isWordByte(line[i-2])
 }
 
 // addLine reports whether the statement ends with this line.
@@ -45,7 +56,8 @@ func (s *splitter) addLine(line []byte) bool {
 			i += s.readQuoted(line[i:])
 		}
 	}
-	return s.quote == nil && s.depth <= 0 && !s.isInBody && (s.last == ';' || s.last == 0)
+	isAtTopLevel := s.quote == nil && s.depth <= 0 && !s.isInBody
+	return isAtTopLevel && (s.last == ';' || s.last == 0)
 }
 
 func (s *splitter) readQuoted(rest []byte) (used int) {
@@ -72,7 +84,7 @@ func (s *splitter) readCode(line []byte, i int) (used int) {
 		return 2
 	case b == '\'' || b == '"':
 		s.quote = []byte{b}
-		s.hasEscapes = b == '\'' && i > 0 && line[i-1]|0x20 == 'e' && (i == 1 || !isWordByte(line[i-2]))
+		s.hasEscapes = b == '\'' && hasEscapePrefix(line, i)
 	case b == '$' && (i == 0 || !isWordByte(line[i-1])):
 		s.quote = bytes.Clone(dollarQuote.Find(rest))
 	case b == '(':
