@@ -11,7 +11,10 @@ const orderKey = "rollout.order"
 
 // Applies reports whether an app is a deployed program that keeps running. A service, such as a database, looks after its own state.
 func Applies(app spec.App) bool {
-	return !app.Bundle.IsZero() && !app.IsFileServer() && !app.Job() && !app.LooksLikeStep() && app.Service.IsZero()
+	if app.Bundle.IsZero() || app.IsFileServer() {
+		return false
+	}
+	return !app.Job() && !app.LooksLikeStep() && app.Service.IsZero()
 }
 
 // Choose gives an app the settings that its clues call for.
@@ -33,8 +36,10 @@ func chooseSpread(app spec.App) spec.Spread {
 	clues := app.Scaling().Clues
 	needed, limiting := Judge(clues)
 	hasServer := slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !isListed(c.Source, objectStores) })
-	takesCookie := app.Web.IsHTTP() && (app.Web.Sticky != spec.StickyNone && app.Balance.Policy == "" || isSticky(app))
-	if needed == spec.OneServer || hasKind(limiting, sessions) && (!hasServer || !takesCookie) {
+	mayBecomeSticky := app.Web.Sticky != spec.StickyNone && app.Balance.Policy == ""
+	takesCookie := app.Web.IsHTTP() && (mayBecomeSticky || isSticky(app))
+	losesSessions := hasKind(limiting, sessions) && (!hasServer || !takesCookie)
+	if needed == spec.OneServer || losesSessions {
 		return spec.OneWorker
 	}
 	return needed
@@ -54,7 +59,10 @@ func chooseSticky(app spec.App, limiting []spec.Clue) spec.Sticky {
 // HasOutgrownChoice reports whether an app would get more today than meshnode has chosen for it.
 func HasOutgrownChoice(app spec.App) bool {
 	spread := chooseSpread(app)
-	return app.IsLimited() && spread != spec.OneWorker || app.Scaling().Chosen == spec.Affinity && spread == spec.EveryCore
+	if app.IsLimited() && spread != spec.OneWorker {
+		return true
+	}
+	return app.Scaling().Chosen == spec.Affinity && spread == spec.EveryCore
 }
 
 // MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same.

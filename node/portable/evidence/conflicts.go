@@ -10,14 +10,16 @@ import (
 )
 
 func isSticky(app spec.App) bool {
-	return app.Web.Sticky != "" && app.Web.Sticky != spec.StickyNone || app.Balance.Policy == spec.PolicyHash
+	hasStickySetting := app.Web.Sticky != "" && app.Web.Sticky != spec.StickyNone
+	return hasStickySetting || app.Balance.Policy == spec.PolicyHash
 }
 
 // listConflicts returns the clues that speak against the app's settings on this many servers, or on several if servers is 0.
 func listConflicts(app spec.App, servers int) []spec.Clue {
 	p := app.Placement
 	hasOneServer := servers == 1 || len(p.Nodes) == 1
-	if p.IsSingle() || p.Total == 0 && app.Workers == 1 && hasOneServer {
+	hasOneWorker := p.Total == 0 && app.Workers == 1 && hasOneServer
+	if p.IsSingle() || hasOneWorker {
 		return nil
 	}
 	_, limiting := Judge(app.Scaling().Clues)

@@ -97,7 +97,10 @@ func weighCure(clues []spec.Clue, c spec.Clue, seen api.Observation) []spec.Clue
 
 // holdsClients does not trust a listener for WebSockets in Next.js, which always has one.
 func holdsClients(name string, seen api.Observation) bool {
-	return seen.HasStreams || seen.TakesWebSockets && slices.Contains(seen.Packages, name) && !slices.Contains(seen.Packages, "next")
+	if seen.HasStreams {
+		return true
+	}
+	return seen.TakesWebSockets && slices.Contains(seen.Packages, name) && !slices.Contains(seen.Packages, "next")
 }
 
 func describeClients(seen api.Observation) string {
@@ -109,7 +112,8 @@ func describeClients(seen api.Observation) string {
 
 // isDisproved trusts a missing package only where every package would show: neither a bundle nor an ES module does.
 func isDisproved(c spec.Clue, seen api.Observation) bool {
-	if c.Kind == rooms && isListed(c.Source, webSocketPackages) && !seen.TakesWebSockets && !seen.HasNoPort {
+	refusesWebSockets := !seen.TakesWebSockets && !seen.HasNoPort
+	if c.Kind == rooms && isListed(c.Source, webSocketPackages) && refusesWebSockets {
 		return findPackage(seen.Packages, strings.TrimPrefix(findPackageRule(c).anyOf, webSocketPackages)) == ""
 	}
 	showsPackages := seen.IsCommonJS && findPackage(seen.Packages, serverFrameworks) != "" && !slices.Contains(seen.Packages, "next")
@@ -140,7 +144,8 @@ func weighFiles(clues []spec.Clue, seen api.Observation, data []string) []spec.C
 		clues = addFact(clues, uploads, describeFiles(byKind[api.FileUploads]))
 	}
 	others := slices.Concat(byKind[api.FileOther], byKind[api.FileKey])
-	if len(byKind[api.FileOther]) > 0 || len(others) > 0 && !slices.ContainsFunc(clues, isOnDisk) {
+	isOnlyClue := len(others) > 0 && !slices.ContainsFunc(clues, isOnDisk)
+	if len(byKind[api.FileOther]) > 0 || isOnlyClue {
 		clues = addFact(clues, files, describeFiles(others))
 	}
 	// Beside a store, uploads may only pass through the folder.

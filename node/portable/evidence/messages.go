@@ -34,14 +34,16 @@ func Explain(limiting, all []spec.Clue) (reason, remedy string) {
 		r := findRule(c)
 		isLike := func(other spec.Clue) bool { return other.Kind == c.Kind && findRule(other).spread == r.spread }
 		isBetter := func(other spec.Clue) bool { return isLike(other) && other.IsSeen && !c.IsSeen }
-		if slices.ContainsFunc(limiting, isBetter) || !c.IsSeen && slices.ContainsFunc(limiting[:i], isLike) {
+		isRepeatedGuess := !c.IsSeen && slices.ContainsFunc(limiting[:i], isLike)
+		if slices.ContainsFunc(limiting, isBetter) || isRepeatedGuess {
 			continue
 		}
 		text := r.guess + " (a guess from " + c.Source + ")"
 		if c.IsSeen {
 			text = strings.TrimSuffix(r.fact+" (seen: "+c.Source+")", " (seen: )")
 		}
-		reasons, remedies = appendNew(reasons, text), appendNew(remedies, findRemedy(c, all))
+		reasons = appendNew(reasons, text)
+		remedies = appendNew(remedies, findRemedy(c, all))
 	}
 	return "it " + joinClauses(reasons), joinClauses(remedies)
 }

@@ -91,7 +91,11 @@ func (p Project) addIgnoredFolders(clues []spec.Clue) []spec.Clue {
 		clues = append(clues, spec.Clue{Kind: uploads, Source: uploaded[1] + ignoredSuffix})
 	}
 	data := ignoredDataRE.FindStringSubmatch(p.GitIgnore)
-	if data != nil && !hasKind(clues, networkStore) && p.findPackage(brokers) == "" && !slices.ContainsFunc(clues, isOnDisk) {
+	if data == nil {
+		return clues
+	}
+	usesServer := hasKind(clues, networkStore) || p.findPackage(brokers) != ""
+	if !usesServer && !slices.ContainsFunc(clues, isOnDisk) {
 		clues = append(clues, spec.Clue{Kind: files, Source: data[1] + ignoredSuffix})
 	}
 	return clues
@@ -102,7 +106,8 @@ func (p Project) findPackage(patterns string) string { return findPackage(p.Pack
 // usesDatabaseServer is for apps that offer several databases. They fall back on SQLite unless they are given a server.
 func (p Project) usesDatabaseServer() bool {
 	for name, value := range p.Variables {
-		namesServer := databaseNameRE.MatchString(name) && (value == spec.Masked || value != "" && strings.HasSuffix(name, "HOST"))
+		isHost := value != "" && strings.HasSuffix(name, "HOST")
+		namesServer := databaseNameRE.MatchString(name) && (value == spec.Masked || isHost)
 		if namesServer || databaseURLRE.MatchString(value) {
 			return p.findPackage(databaseDrivers+" @libsql/client") != ""
 		}
@@ -118,7 +123,10 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 		handled = append(handled, protocol)
 	}
 	for _, other := range project {
-		if other.Name == app.Name || !other.Placement.IsSingle() || other.IsLimited() || other.LooksLikeStep() || other.Job() {
+		if other.Name == app.Name || !other.Placement.IsSingle() || other.IsLimited() {
+			continue
+		}
+		if other.LooksLikeStep() || other.Job() {
 			continue
 		}
 		if len(other.Web.Paths) > 0 {
@@ -138,7 +146,8 @@ func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
 	hasNewStore := slices.ContainsFunc(clues, func(c spec.Clue) bool {
 		return c.Kind == networkStore && !slices.Contains(before, c) && isListed(c.Source, databaseDrivers+" "+objectStores)
 	})
-	if len(data) > 0 && (hasLeftDisk || hasNewStore || hasKind(before, formerFiles)) {
+	mayHaveFormerFiles := hasLeftDisk || hasNewStore || hasKind(before, formerFiles)
+	if len(data) > 0 && mayHaveFormerFiles {
 		clues = append(clues, spec.Clue{Kind: formerFiles, Source: describeFiles(data)})
 	}
 	return append(clues, filter(before, func(c spec.Clue) bool { return c.IsSeen })...)

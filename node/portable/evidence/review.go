@@ -18,15 +18,18 @@ type Running struct {
 
 // Review says where the running workers contradict how an app is scaled, in either direction. isCertain means that visitors are harmed.
 func Review(app spec.App, now Running) (m Message, isCertain bool) {
-	if !Applies(app) || app.Stopped || app.IsObserved() || now.Workers == 0 {
+	isRunning := !app.Stopped && now.Workers != 0
+	if !Applies(app) || !isRunning || app.IsObserved() {
 		return Message{}, false
 	}
-	s, hasSiblings := app.Scaling(), len(now.Project) > 1
+	s := app.Scaling()
+	hasSiblings := len(now.Project) > 1
 	stored := s.Clues
 	s.Clues = DropHandled(weigh(stored, now.Seen, now.Data), app, now.Project)
-	// Only the leader's look at a new release covers these.
 	s.Clues = append(s.Clues, filter(stored, func(c spec.Clue) bool {
-		return c.IsSeen && (isOnDisk(c) || c.Kind == noPort || c.Source == memoryStoreSource || !now.Seen.HasReport)
+		// Only the leader's look at a new release covers these.
+		needsLeader := isOnDisk(c) || c.Kind == noPort || c.Source == memoryStoreSource
+		return c.IsSeen && (needsLeader || !now.Seen.HasReport)
 	})...)
 	live := app.WithScaling(s)
 	if now.Workers == 1 {
@@ -43,10 +46,12 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 		if c.Kind == ownPages { // no setting makes up for it, so the finding stays
 			return true
 		}
-		return now.Seen.HasReport && (!hasKind(known, c.Kind) || c.Kind == rooms && now.Seen.HasStreams)
+		areRoomsInUse := c.Kind == rooms && now.Seen.HasStreams
+		return now.Seen.HasReport && (!hasKind(known, c.Kind) || areRoomsInUse)
 	})
 	if len(conflicts) > 0 {
-		isCertain = now.Seen.HasStreams && hasKind(conflicts, rooms) && !hasKind(known, rooms) && hasKind(stored, cured)
+		hasNewRooms := hasKind(conflicts, rooms) && !hasKind(known, rooms)
+		isCertain = now.Seen.HasStreams && hasNewRooms && hasKind(stored, cured)
 		return describeConflicts(live, conflicts, hasSiblings), isCertain
 	}
 	return reviewStreams(live, now), false
@@ -54,7 +59,8 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 
 // reviewStreams is for streams that no listed package explains.
 func reviewStreams(app spec.App, now Running) Message {
-	if !now.Seen.HasReport || !now.Seen.HasStreams || now.Seen.HasBroker || hasKind(app.Scaling().Clues, sharedRooms) {
+	sharesEvents := now.Seen.HasBroker || hasKind(app.Scaling().Clues, sharedRooms)
+	if !now.Seen.HasReport || !now.Seen.HasStreams || sharesEvents {
 		return Message{}
 	}
 	return Message{What: fmt.Sprintf("visitors of %s open streams, and its %d workers have no connection to Redis, so a stream may miss "+

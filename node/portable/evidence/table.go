@@ -187,8 +187,8 @@ func findKind(kind string) rule {
 }
 
 func findRule(c spec.Clue) rule {
-	isSQLite := c.Source == prismaSQLite || strings.HasPrefix(c.Source, sqlitePrefix) ||
-		!c.IsSeen && isListed(c.Source, sqlitePackages+" "+sharedSessionFiles)
+	isSQLitePackage := !c.IsSeen && isListed(c.Source, sqlitePackages+" "+sharedSessionFiles)
+	isSQLite := c.Source == prismaSQLite || strings.HasPrefix(c.Source, sqlitePrefix) || isSQLitePackage
 	if c.Kind == database && isSQLite {
 		return sqliteRule()
 	}

@@ -41,8 +41,9 @@ func Conclude(app spec.App, seen api.Observation, data []string, project []spec.
 	}
 	s := app.Scaling()
 	clues := weigh(s.Clues, seen, data)
+	isExplained := hasKind(clues, queue) || hasKind(clues, bot)
 	// An operator who names a number of workers for a program without a port knows what it is.
-	if seen.HasNoPort && s.Chosen != "" && !hasKind(clues, queue) && !hasKind(clues, bot) {
+	if seen.HasNoPort && s.Chosen != "" && !isExplained {
 		clues = addFact(clues, noPort, "")
 	}
 	s.Clues = DropHandled(clues, app, project)
@@ -59,5 +60,6 @@ func Conclude(app spec.App, seen api.Observation, data []string, project []spec.
 
 // ListensLate reports whether a first release was taken for a program without a port, but was only slow to start.
 func ListensLate(app spec.App) bool {
-	return app.Release == 1 && len(app.Learned) > 0 && app.IsLimited() && hasKind(app.Scaling().Clues, noPort)
+	wasTakenForPortless := app.IsLimited() && hasKind(app.Scaling().Clues, noPort)
+	return app.Release == 1 && len(app.Learned) > 0 && wasTakenForPortless
 }
