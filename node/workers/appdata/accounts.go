@@ -44,7 +44,8 @@ func (d *Store) IsolatesAll() bool {
 func (d *Store) AccountOf(app spec.App) supervisor.Account {
 	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app), IsPreview: app.IsPreview()}
 	isIsolated := d.opts.Isolation.Decide() || d.Isolates(app)
-	if !isIsolated || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
+	isInPlaceWithUser := app.Bundle.IsZero() && a.User != ""
+	if !isIsolated || app.Process.ManagesCluster || isInPlaceWithUser {
 		return a
 	}
 	name := isolation.AppUser(app.Name)
@@ -132,7 +133,8 @@ func (d *Store) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owne
 	}
 	u, err := d.prepareProject(folder)
 	_, _, lookupErr := supervisor.LookupOwner(supervisor.Account{User: saved.Name})
-	mayBeConfigured := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name) && !d.hasProject(folder) // no apps yet
+	isOrdinaryUser := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name)
+	mayBeConfigured := isOrdinaryUser && !d.hasProject(folder) // no apps yet
 	if mayBeConfigured || slices.Contains(d.listConfiguredUIDs(folder), uint32(saved.UID)) {
 		return saved, err
 	}

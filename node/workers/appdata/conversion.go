@@ -85,8 +85,11 @@ func (d *Store) addNeeds(needs *isolation.Needs, root RootApp, home string) {
 // write files that those could not change.
 func (d *Store) passOnRootFiles(worker supervisor.Spec) {
 	app := d.opts.Config().Apps.Get(worker.App)
+	if !d.opts.Isolation.IsolatesSingly() || app.Bundle.IsZero() || app.Process.ManagesCluster {
+		return
+	}
 	wasIsolated := worker.Account.Project.Name != ""
-	if !d.opts.Isolation.IsolatesSingly() || app.Bundle.IsZero() || app.Process.ManagesCluster || wasIsolated && d.Isolates(app) {
+	if wasIsolated && d.Isolates(app) {
 		return
 	}
 	d.logChownError(isolation.ResetOwner(d.SharedDir(app)))

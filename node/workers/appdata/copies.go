@@ -187,8 +187,9 @@ func (d *Store) sortEntries(project string, from *packs.Reader, wanted string) r
 		if isInside {
 			plan.matches++
 		}
+		leadsToWanted := rel == "" || spec.Within(wanted, rel)
 		switch {
-		case e.Type == tar.TypeDir && (isInside || rel == "" || spec.Within(wanted, rel)):
+		case e.Type == tar.TypeDir && (isInside || leadsToWanted):
 			plan.folders = append(plan.folders, e)
 		case e.Type == tar.TypeDir || !isInside:
 		default:

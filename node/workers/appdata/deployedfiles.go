@@ -49,7 +49,10 @@ func (h *handoverManager) addKept(u *usage, bundleName string, paths []string) e
 	}
 	for _, f := range files {
 		_, isKnown := u.Deployed[f.Path]
-		if !f.Mode.IsRegular() || isKnown || isInAny(f.Path, u.Kept) && !pathExists(h.homePath(u, f.Path)) {
+		if !f.Mode.IsRegular() || isKnown {
+			continue
+		}
+		if isInAny(f.Path, u.Kept) && !pathExists(h.homePath(u, f.Path)) {
 			continue
 		}
 		sum, err := f.Sum()
@@ -118,9 +121,19 @@ type fileUpdater struct {
 // isAsDeployed reports whether a file is still a release's version. A database may have its changes in other files.
 func (up fileUpdater) isAsDeployed(rel string, version deployedVersion) bool {
 	home := up.h.homePath(up.u, rel)
-	wal, noWAL := rights.Lstat(home + "-wal")
-	isChanging := noWAL == nil && (wal.Size > 0 || hasWriter(home)) || pathExists(home+"-journal") && IsSQLite(home)
-	return !version.IsData && !isChanging && !isInDatabaseFolder(up.h.homePath(up.u, ""), rel) && hasSum(home, version.Sum)
+	if isBeingWritten(home) || version.IsData {
+		return false
+	}
+	return !isInDatabaseFolder(up.h.homePath(up.u, ""), rel) && hasSum(home, version.Sum)
+}
+
+// isBeingWritten reports whether a SQLite database has, or may soon have, changes in its WAL or journal.
+func isBeingWritten(name string) bool {
+	wal, err := rights.Lstat(name + "-wal")
+	if err == nil && (wal.Size > 0 || hasWriter(name)) {
+		return true
+	}
+	return pathExists(name+"-journal") && IsSQLite(name)
 }
 
 func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error) {
@@ -167,7 +180,10 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 
 func isEmptyFile(path string) bool {
 	st, err := rights.Lstat(path)
-	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size == 0 && !pathExists(path+"-wal")
+	if err != nil {
+		return false
+	}
+	return st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size == 0 && !pathExists(path+"-wal")
 }
 
 // replaceFile puts a release's file into its home in one step. The previous one goes to the leftovers of folder, as a worker may have

@@ -31,7 +31,8 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 	var kept, replaced []string
 	shared := app.Bundle.SharedPaths
 	_ = d.handovers.withUsage(d.ReleaseDir(app), func(u *usage) error { // BeforeStart reports load errors
-		last, replaced = u.Last[app.Name], slices.Clone(u.Replaced)
+		last = u.Last[app.Name]
+		replaced = slices.Clone(u.Replaced)
 		kept = slices.DeleteFunc(d.handovers.listLinks(u, d.Files(app)), u.isDeclared)
 		f := u.findFolder(d.ReleaseDir(app))
 		if f != nil { // a rolled-back release may have shared more paths in this folder
@@ -42,8 +43,11 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 	if !app.IsFileServer() {
 		kept = append(kept, d.scans.listRecent(last)...)
 	}
-	isExclusive, awaitsMove := len(kept) > 0 && d.opts.AssignedCount(app) == 1 && d.hasPrivateData(app, kept), false
-	isExclusive = isExclusive || app.IsLimited() && d.hasOtherPrivateData(app)
+	isExclusive := len(kept) > 0 && d.opts.AssignedCount(app) == 1 && d.hasPrivateData(app, kept)
+	if !isExclusive && app.IsLimited() {
+		isExclusive = d.hasOtherPrivateData(app)
+	}
+	awaitsMove := false
 	for _, name := range slices.Concat(shared, kept) {
 		if slices.Contains(kept, name) && !isInAny(name, app.Bundle.SharedPaths) && !slices.Contains(replaced, name) {
 			awaitsMove = awaitsMove || d.needsRest(app, last.Folder, name)
@@ -71,15 +75,20 @@ func (d *Store) hasOtherPrivateData(app spec.App) bool {
 		}
 	}
 	named := FindNamedData(app)
-	return named != "" && classifyData(filepath.Dir(named), filepath.Base(named), NewBaseline(nil, "")) == api.FileOther ||
-		slices.Contains(slices.Collect(maps.Values(d.ClassifyData(app, paths))), api.FileOther)
+	if named != "" && classifyData(filepath.Dir(named), filepath.Base(named), NewBaseline(nil, "")) == api.FileOther {
+		return true
+	}
+	return slices.Contains(slices.Collect(maps.Values(d.ClassifyData(app, paths))), api.FileOther)
 }
 
 // needsRest reports whether a kept path can move only while no worker runs. Two processes that know a SQLite file by different paths would
 // miss each other's journal after a crash.
 func (d *Store) needsRest(app spec.App, lastFolder, name string) bool {
 	rel, _ := findUnshared(lastFolder, name)
-	return lastFolder != "" && rel != "" && (IsSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app)))
+	if lastFolder == "" || rel == "" {
+		return false
+	}
+	return IsSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app))
 }
 
 // isExclusiveFile is for a declared path, or one whose link the app has ever replaced.
@@ -90,10 +99,16 @@ func (d *Store) isExclusiveFile(app spec.App, lastFolder, name string, isReplace
 		return mode.IsRegular() || pathExists(target)
 	}
 	info, err := os.Stat(target)
-	if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
+	if err == nil && info.IsDir() {
 		return false
 	}
-	return isReplaced || !spec.IsEnvFile(name) && !IsSQLite(target) // SQLite locks itself
+	if err != nil && !spec.LooksLikeFile(name) {
+		return false
+	}
+	if isReplaced {
+		return true
+	}
+	return !spec.IsEnvFile(name) && !IsSQLite(target) // SQLite locks itself
 }
 
 // RequestMove has the next worker of an app find its project's data in the shared folder, even if it starts in the same release folder.

@@ -139,7 +139,11 @@ func FindNamedData(app spec.App) string {
 			continue
 		}
 		st, err := rights.Lstat(value)
-		if err == nil && (st.Mode&unix.S_IFMT == unix.S_IFREG || hasEntries(value)) && !IsOnNetworkDisk(value) {
+		if err != nil {
+			continue
+		}
+		holdsData := st.Mode&unix.S_IFMT == unix.S_IFREG || hasEntries(value)
+		if holdsData && !IsOnNetworkDisk(value) {
 			return value
 		}
 	}
@@ -149,5 +153,6 @@ func FindNamedData(app spec.App) string {
 // MayBeSQLite also accepts a new database, which is empty until its first commit.
 func MayBeSQLite(name string) bool {
 	st, err := rights.Lstat(name)
-	return err == nil && st.Size == 0 && isOneOf(path.Ext(name), ".db .sqlite .sqlite3") || IsSQLite(name)
+	isNewDatabase := err == nil && st.Size == 0 && isOneOf(path.Ext(name), ".db .sqlite .sqlite3")
+	return isNewDatabase || IsSQLite(name)
 }

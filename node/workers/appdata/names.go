@@ -49,12 +49,16 @@ func isCache(name string) bool { return cacheRE.MatchString(strings.ToLower(name
 func isDisposableFolder(rel string) bool {
 	name := path.Base(rel)
 	isNextOutput := path.Base(path.Dir(rel)) == ".next" && name != "standalone" // a server runs in that one
-	return isOneOf(name, disposableFolders) || isOneOf(rel, "vendor coverage") || isCache(name) || isNextOutput
+	isListed := isOneOf(name, disposableFolders) || isOneOf(rel, "vendor coverage")
+	return isListed || isCache(name) || isNextOutput
 }
 
 func isDisposableFile(rel string) bool {
 	name := path.Base(rel)
-	return isOneOf(name, disposableFiles) || isCache(name) || disposableRE.MatchString(name) || path.Base(path.Dir(rel)) == ".next"
+	if isOneOf(name, disposableFiles) || isCache(name) || disposableRE.MatchString(name) {
+		return true
+	}
+	return path.Base(path.Dir(rel)) == ".next"
 }
 
 func isUploadFolder(name string) bool {
@@ -88,7 +92,8 @@ func TrimJournal(name string) string {
 
 // IsDatabaseFolder reports whether a folder is one database, whose files must never be mixed with another's. has tells its entries.
 func IsDatabaseFolder(has func(name string) bool) bool {
-	return has("CURRENT") && has("LOCK") || has("PG_VERSION") || has("data.mdb") || has("WiredTiger")
+	isLevelDB := has("CURRENT") && has("LOCK")
+	return isLevelDB || slices.ContainsFunc([]string{"PG_VERSION", "data.mdb", "WiredTiger"}, has)
 }
 
 // isInstalled reports whether a file belongs to the packages, which are most of a release and are never scanned.

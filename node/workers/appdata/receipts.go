@@ -45,19 +45,23 @@ func SelectValuable(paths []string) []string {
 // IsCommon reports whether this server has what any other had at a path: it is on a network disk, or a .env file.
 func (d *Store) IsCommon(project, path string) bool {
 	home := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project), path)
-	return spec.IsEnvFile(path) && pathExists(home) || IsOnNetworkDisk(home)
+	hasEnvFile := spec.IsEnvFile(path) && pathExists(home)
+	return hasEnvFile || IsOnNetworkDisk(home)
 }
 
 // findVanished returns the recorded paths that are not among the present ones, unless the app has deleted them. It renews the receipt.
 func (d *Store) findVanished(project string, present []string) (vanished []string) {
-	c, receipt, folder := d.opts.Config(), d.readReceipt(project), d.identifySharedFolder(project)
+	c := d.opts.Config()
+	receipt := d.readReceipt(project)
+	folder := d.identifySharedFolder(project)
 	if receipt != folder && receipt != anyFolder && c.UsesFolder(project) {
 		vanished = slices.DeleteFunc(SelectValuable(c.Data[project][d.opts.Node]), spec.Bundle{SharedPaths: present}.Overlaps)
 	}
 	if len(present) == 0 {
 		folder = anyFolder
 	}
-	if len(vanished) == 0 && receipt != folder && (receipt != "" || len(present) > 0) {
+	needsReceipt := receipt != "" || len(present) > 0
+	if len(vanished) == 0 && receipt != folder && needsReceipt {
 		file := d.locateReceipt(project)
 		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), wholefile.Write(file, []byte(folder), 0o600))
 		if err != nil {

@@ -126,7 +126,7 @@ func (m *merger) mergeEntry(name, to string) error {
 	switch {
 	case !pathExists(to), isRealFolder(from) && canRenameFolder(to) && !hasEntries(to):
 		return moveWithJournals(from, to)
-	case isRealFolder(from) && isFolder(to) && (!isDatabaseFolder(from) || !isDatabaseFolder(to)):
+	case canMergeFolders(from, to):
 		return m.mergeFolder(name, to)
 	case haveSameContents(from, to), m.isAsDeployed(name, from):
 		return nil
@@ -139,6 +139,14 @@ func (m *merger) mergeEntry(name, to string) error {
 		return err
 	}
 	return moveWithJournals(from, to)
+}
+
+// canMergeFolders is false for two databases, whose files must never be mixed.
+func canMergeFolders(from, to string) bool {
+	if !isRealFolder(from) || !isFolder(to) {
+		return false
+	}
+	return !isDatabaseFolder(from) || !isDatabaseFolder(to)
 }
 
 func (m *merger) mergeFolder(name, to string) error {
@@ -182,7 +190,8 @@ func haveSameContents(a, b string) bool {
 	if err != nil || !hasSum(b, sum) {
 		return false
 	}
-	return !pathExists(a+"-wal") && !pathExists(b+"-wal") || haveSameContents(a+"-wal", b+"-wal")
+	hasWAL := pathExists(a+"-wal") || pathExists(b+"-wal")
+	return !hasWAL || haveSameContents(a+"-wal", b+"-wal")
 }
 
 func isRealFolder(name string) bool {

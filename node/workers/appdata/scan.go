@@ -106,7 +106,9 @@ func (s *scanner) scanFolder(dir *rights.Folder, rel string, z zone) (t tally) {
 			break
 		}
 		s.scanEntry(dir, path.Join(rel, name), z, &t)
-		isSettled := t.data > sampleSize && t.code == 0 || z.isData && !z.isOutput && len(t.certain) > 0
+		hasOnlyData := t.data > sampleSize && t.code == 0
+		isCertainData := z.isData && !z.isOutput && len(t.certain) > 0
+		isSettled := hasOnlyData || isCertainData
 		if isSettled && (s.only != "" || s.canLinkWhole(rel, z, t)) {
 			return tally{certain: []string{rel}, data: t.data}
 		}
@@ -134,7 +136,8 @@ func (s *scanner) scanEntry(dir *rights.Folder, rel string, z zone, t *tally) {
 func (s *scanner) scanSubfolder(parent *rights.Folder, rel string, z zone, t *tally) {
 	isChosenByVisitor := z.isUpload && !isCache(path.Base(rel)) && path.Base(rel) != "node_modules"
 	leadsToApp := spec.Within(s.appDir, rel) // its name says nothing, as in apps/cache-server
-	if isDisposableFolder(rel) && !isChosenByVisitor && (!leadsToApp || isInstalled(rel+"/")) {
+	mayHoldApp := leadsToApp && !isInstalled(rel+"/")
+	if isDisposableFolder(rel) && !isChosenByVisitor && !mayHoldApp {
 		return
 	}
 	dir, err := parent.OpenFolder(path.Base(rel))
@@ -151,27 +154,29 @@ func (s *scanner) scanSubfolder(parent *rights.Folder, rel string, z zone, t *ta
 	}
 	budget := s.budget
 	sub := s.scanFolder(dir, rel, z)
-	if s.budget == budget && z.isData && !z.isTemp && !z.isOutput {
+	isEmpty := s.budget == budget
+	isForLastingData := z.isData && !z.isTemp && !z.isOutput
+	if isEmpty && isForLastingData {
 		s.result.EmptyFolder = rel
 	}
-	t.certain, t.likely = append(t.certain, sub.certain...), append(t.likely, sub.likely...)
+	t.certain = append(t.certain, sub.certain...)
+	t.likely = append(t.likely, sub.likely...)
 	t.changedCode = append(t.changedCode, sub.changedCode...)
-	t.data, t.code, t.mustStay = t.data+sub.data, t.code+sub.code, t.mustStay || sub.mustStay
+	t.data += sub.data
+	t.code += sub.code
+	t.mustStay = t.mustStay || sub.mustStay
 }
 
 func (s *scanner) countFile(dir *rights.Folder, rel string, z zone, t *tally) {
 	name := path.Base(rel)
-	_, isDeployed := s.times[rel]
-	isProgram, parent := isOneOf(path.Ext(name), codeExtensions), path.Dir(rel)
-	isGenerated := isOneOf(name, generatedFiles) &&
-		(parent == "." || s.folders[parent] >= pages || z.isOutput || isBelowOneOf(rel, publicFolders))
+	parent := path.Dir(rel)
+	isProgram := isOneOf(path.Ext(name), codeExtensions)
 	switch {
-	case (isProgram || isGenerated) && (!z.isUpload || z.isOutput || !s.isExact() || s.HasPrograms(parent)):
+	case (isProgram || s.isGenerated(rel, z)) && !s.holdsUploads(parent, z):
 		if isProgram {
 			t.code++
 		}
-		mayBeContent := isDeployed || parent != "." && s.folders[parent] == nothing && rel[0] != '.' && !isBelowOneOf(rel, publicFolders)
-		if mayBeContent && IsCode(rel) && !z.isOutput && len(t.changedCode) < fewPaths {
+		if !z.isOutput && s.mayBeContent(rel) && len(t.changedCode) < fewPaths {
 			t.changedCode = append(t.changedCode, rel)
 		}
 		return
@@ -190,6 +195,35 @@ func (s *scanner) countFile(dir *rights.Folder, rel string, z zone, t *tally) {
 	t.hasOwnFile = true
 }
 
+// isGenerated reports whether a file has the name of a build's output, and is where a build would put it.
+func (s *scanner) isGenerated(rel string, z zone) bool {
+	if !isOneOf(path.Base(rel), generatedFiles) {
+		return false
+	}
+	parent := path.Dir(rel)
+	if parent == "." || s.folders[parent] >= pages {
+		return true
+	}
+	return z.isOutput || isBelowOneOf(rel, publicFolders)
+}
+
+// holdsUploads reports whether even the files that look like code count as uploads in a folder.
+func (s *scanner) holdsUploads(folder string, z zone) bool {
+	if !z.isUpload || z.isOutput {
+		return false
+	}
+	return s.isExact() && !s.HasPrograms(folder)
+}
+
+// mayBeContent reports whether a file is code that the app may have written as its content.
+func (s *scanner) mayBeContent(rel string) bool {
+	_, isDeployed := s.times[rel]
+	parent := path.Dir(rel)
+	isInNewFolder := parent != "." && s.folders[parent] == nothing
+	isNewContent := isInNewFolder && rel[0] != '.' && !isBelowOneOf(rel, publicFolders)
+	return (isDeployed || isNewContent) && IsCode(rel)
+}
+
 // isDatabase reports whether a file is a SQLite database. A new one is empty until its first commit, so in a release its name suffices.
 func (s *scanner) isDatabase(dir *rights.Folder, name string) bool {
 	file, err := dir.Open(name)
@@ -197,14 +231,17 @@ func (s *scanner) isDatabase(dir *rights.Folder, name string) bool {
 		return false
 	}
 	defer file.Close()
-	return s.isExact() && isOneOf(path.Ext(name), ".db .sqlite .sqlite3") || backup.IsSQLite(file)
+	nameSuffices := s.isExact() && isOneOf(path.Ext(name), ".db .sqlite .sqlite3")
+	return nameSuffices || backup.IsSQLite(file)
 }
 
 // summarize drops a folder's build output, and names the folder in place of its data if it can be linked as a whole.
 func (s *scanner) summarize(rel string, z zone, t tally) tally {
-	isMostlyCode := rel != "" && s.folders[rel] == nothing && !z.isData && t.code > t.data && !s.isHome
+	isNewFolder := rel != "" && s.folders[rel] == nothing && !s.isHome
+	isMostlyCode := isNewFolder && !z.isData && t.code > t.data
 	if t.code > 0 && (z.isOutput || isMostlyCode) {
-		t.likely, t.mustStay = nil, true
+		t.likely = nil
+		t.mustStay = true
 	}
 	switch {
 	case !s.canLinkWhole(rel, z, t):
@@ -220,7 +257,9 @@ func (s *scanner) canLinkWhole(rel string, z zone, t tally) bool {
 	switch {
 	case !s.isExact():
 		return z.isUpload
-	case rel == "" || t.mustStay || path.Base(rel) == ".next" || s.HasPrograms(rel):
+	case rel == "" || t.mustStay:
+		return false
+	case path.Base(rel) == ".next" || s.HasPrograms(rel):
 		return false
 	case z.isData || len(t.certain)+len(t.likely)+t.links > fewPaths:
 		return true

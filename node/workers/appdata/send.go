@@ -167,7 +167,10 @@ func (d *Store) clearPath(from, folder, name string) error {
 func canRenameFolder(name string) bool {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE, &st)
-	return err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT == 0 && isRealFolder(name) && areOnSameDisk(name, filepath.Dir(name))
+	if err != nil || st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+		return false
+	}
+	return isRealFolder(name) && areOnSameDisk(name, filepath.Dir(name))
 }
 
 func formatNow() string { return time.Now().UTC().Format("20060102-150405") }

@@ -74,7 +74,11 @@ func (c chownPlan) listPreviousOwners(top *rights.Folder) (owners []uint32) {
 	names, _ := top.Names() // the chown reports this error
 	for _, name := range append(names, ".") {
 		st, err := top.Stat(name)
-		if err == nil && int(st.Uid) != c.change.UID && !slices.Contains(c.exemptUIDs, st.Uid) && !slices.Contains(owners, st.Uid) {
+		if err != nil {
+			continue
+		}
+		isPrevious := int(st.Uid) != c.change.UID && !slices.Contains(c.exemptUIDs, st.Uid)
+		if isPrevious && !slices.Contains(owners, st.Uid) {
 			owners = append(owners, st.Uid)
 		}
 	}
@@ -127,7 +131,9 @@ func (c chownPlan) chownLinkTarget(parent *rights.Folder, name string) error {
 		return nil //nolint:nilerr // a file that the app has yet to make
 	}
 	// Behind an untrusted link, transfer only a target that belongs to the link's own, non-root owner.
-	if !c.isProjectVolume(targetDir, base, st) || !targetDir.IsTrusted() && (st.Uid == 0 || st.Uid != link.Uid) {
+	belongsToLinkOwner := st.Uid != 0 && st.Uid == link.Uid
+	mayTransfer := c.isProjectVolume(targetDir, base, st) && (targetDir.IsTrusted() || belongsToLinkOwner)
+	if !mayTransfer {
 		if int(st.Uid) == c.change.UID {
 			return nil
 		}
@@ -164,10 +170,19 @@ func openLinkTarget(parent *rights.Folder, name string) (*rights.Folder, string,
 func (c chownPlan) isProjectVolume(targetDir *rights.Folder, base string, st unix.Stat_t) bool {
 	dir, err := targetDir.RealPath()
 	data, dataErr := filepath.EvalSymlinks(c.dataFolder)
+	if err != nil || dataErr != nil {
+		return false
+	}
 	path := filepath.Join(dir, base)
+	if path == "/" || spec.Within(data, path) {
+		return false
+	}
+	isWorldWritable := st.Mode&0o002 != 0
+	hasProjectOwner := int(st.Uid) == c.change.UID || slices.Contains(c.change.From, st.Uid)
+	if isWorldWritable || !hasProjectOwner {
+		return false
+	}
 	isBelow := func(dir string) bool { return spec.Within(path, dir) }
-	return err == nil && dataErr == nil && path != "/" && !spec.Within(data, path) && st.Mode&0o002 == 0 &&
-		(int(st.Uid) == c.change.UID || slices.Contains(c.change.From, st.Uid)) &&
-		!slices.Contains([]string{"/home", "/media", "/mnt", "/opt", "/srv", "/var/log"}, path) &&
+	return !slices.Contains([]string{"/home", "/media", "/mnt", "/opt", "/srv", "/var/log"}, path) &&
 		!slices.ContainsFunc([]string{data, "/boot", "/dev", "/etc", "/proc", "/root", "/run", "/sys", "/usr"}, isBelow)
 }

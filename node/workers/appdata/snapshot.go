@@ -89,7 +89,8 @@ func (d *Store) RestoreShared(from io.Reader) (backup.Result, error) {
 		MapOwner: d.mapRestoredOwner, HomeOf: d.prepareUserHome})
 	for project := range seeds {
 		paths := slices.DeleteFunc(slices.Clone(result.Paths), func(p backup.Path) bool {
-			return p.Project != project || p.State != backup.Restored && p.State != backup.Present
+			isInPlace := p.State == backup.Restored || p.State == backup.Present
+			return p.Project != project || !isInPlace
 		})
 		err = errors.Join(err, d.keepImported(project, "", paths))
 	}

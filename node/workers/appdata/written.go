@@ -114,11 +114,12 @@ func (d *Store) WrittenPaths() map[string][]string {
 func (d *Store) scanProject(project string, declared []string) (written, own []string) {
 	folder := foldername.Of(project)
 	state := d.readShared(folder)
-	dir, seeds := filepath.Join(d.opts.Folder, sharedFolder, folder), NewBaseline(state.seeded, "")
+	dir := filepath.Join(d.opts.Folder, sharedFolder, folder)
+	seeds := NewBaseline(state.seeded, "")
 	written = append(d.listWrittenShared(project, state, declared), d.listFound(project, state, seeds)...)
 	written = written[:min(len(written), spec.MaxShared)]
 	for _, path := range written {
-		if spec.IsFound(path) || !spec.IsEnvFile(path) && HasData(dir, path, seeds) {
+		if spec.IsFound(path) || (!spec.IsEnvFile(path) && HasData(dir, path, seeds)) {
 			own = append(own, path)
 		}
 	}
@@ -136,7 +137,8 @@ func (d *Store) OwnData() map[string][]string {
 
 // MayWriteData reports whether WrittenPaths has to look at an app.
 func MayWriteData(app spec.App) bool {
-	return len(app.Bundle.SharedPaths) > 0 || !app.Bundle.IsZero() && !app.IsFileServer()
+	isDeployedProgram := !app.Bundle.IsZero() && !app.IsFileServer()
+	return len(app.Bundle.SharedPaths) > 0 || isDeployedProgram
 }
 
 // isStaticProject reports whether a project has apps, and none of their releases has run a program that could write data.
@@ -193,7 +195,10 @@ func (d *Store) listWrittenShared(project string, state sharedState, paths []str
 func (d *Store) listFound(project string, state sharedState, seeds *Baseline) (found []string) {
 	dir := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
 	add := func(place, path string) {
-		if len(found) < spec.MaxShared && spec.ValidateShared(path) == nil && (place == spec.FoundInHome || !isDeclared(state.last, path)) {
+		if len(found) >= spec.MaxShared || spec.ValidateShared(path) != nil {
+			return
+		}
+		if place == spec.FoundInHome || !isDeclared(state.last, path) {
 			found = withPath(found, place+"/"+path)
 		}
 	}
