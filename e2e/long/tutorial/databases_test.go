@@ -70,8 +70,8 @@ func TestDatabasesPage(t *testing.T) {
 		meshnode db create postgres && meshnode deploy -n pages -path /wiki -build-on server -env 'DB=${DATABASE_URL}' \
 		-build 'psql -At $DB -c "select current_user"' server.js)`, `^ *wiki_\w+$`)
 	w.Show("meshnode change pages -env A=b && meshnode rollback pages && meshnode exec pages printenv DB", "^postgresql://wiki_")
-	w.Show("meshnode change shop -secret-env DATABASE_URL=mine && meshnode db create postgres && meshnode exec shop printenv DATABASE_URL",
-		"keeps its own DATABASE_URL", "^mine$")
+	w.Must("meshnode change shop -no-trial -secret-env DATABASE_URL=mine") // its front page fails without the database
+	w.Show("meshnode db create postgres && meshnode exec shop printenv DATABASE_URL", "keeps its own DATABASE_URL", "^mine$")
 	w.Show("meshnode change shop -secret-env DATABASE_URL- && meshnode key rotate && meshnode exec shop printenv DATABASE_URL", "^postgres")
 	const withProduction = "meshnode deploy -stage staging -secret-env DATABASE_URL=$(meshnode db url)"
 	w.ExpectRefusal(withProduction, "would get production's DATABASE_URL")
