@@ -71,8 +71,9 @@ func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	}
 	isParent := func(p Path) bool { return p.Project == project && strings.HasPrefix(p.Name, rel+"/") }
 	isInside := func(p Path) bool { return p.Project == project && p.Contains(rel) }
-	isAboveDeclared := slices.ContainsFunc(e.declared, isParent) && !slices.ContainsFunc(e.declared, isInside)
-	if h.Typeflag == tar.TypeDir && (rel == "" || isAboveDeclared) {
+	isFolder := h.Typeflag == tar.TypeDir
+	isAboveDeclared := isFolder && slices.ContainsFunc(e.declared, isParent) && !slices.ContainsFunc(e.declared, isInside)
+	if (isFolder && rel == "") || isAboveDeclared {
 		e.createParentDir(path.Join(project, rel), h)
 		return nil
 	}

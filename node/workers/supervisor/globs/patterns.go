@@ -41,7 +41,15 @@ func New(dir string, roots, list []string) *Patterns {
 }
 
 // spellOut turns "src/**.js" into "src/**/*.js". The library takes two stars for one, unless they are a whole name.
-func spellOut(pattern string) string { return strings.ReplaceAll(pattern, "/**.", "/**/*.") }
+func spellOut(pattern string) string {
+	names := strings.Split(pattern, "/")
+	for i, name := range names {
+		if rest, ok := strings.CutPrefix(name, "**"); ok && rest != "" {
+			names[i] = "**/*" + rest
+		}
+	}
+	return strings.Join(names, "/")
+}
 
 // Fit reports whether a path, or a folder that it is in, fits a pattern.
 func (p *Patterns) Fit(path string) bool {
