@@ -183,7 +183,10 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.peers[peer]
-	if k == nil || now.Before(k.shutUntil) && !k.probe || k.answers != answers {
+	if k == nil || k.answers != answers {
+		return
+	}
+	if now.Before(k.shutUntil) && !k.probe {
 		return
 	}
 	heard, out := 0, 0

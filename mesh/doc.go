@@ -14,10 +14,10 @@
 // with errors.Is through the error of Join.
 //
 // Files in reading order: member.go (what a member is), load.go (the load record), mesh.go (options, life, readers), join.go (Join, Leave,
-// reconnecting), facts.go (snapshots that any goroutine may read), tracker.go (the goroutine that owns the rest), roster.go (members and their status),
-// links.go (which peers have a stream), link.go (one stream, dialing side), feed.go (accepting side), delta.go (records as differences),
-// pace.go (nodes that rest), idle.go (less gossip while all do), aperture.go (which peers, beyond 17 nodes), delegate.go and inbox.go
-// (memberlist's callbacks), message.go (user messages in gossip), metadata.go (static facts), watch.go, keys.go (what gossip is encrypted
-// with), transport.go and streams.go (memberlist's wires), udpprobe.go (whether datagrams arrive), config.go (the profile), queue.go
-// (gossip's queues), memberlog.go (what memberlist logs), metrics.go.
+// reconnecting), facts.go (snapshots that any goroutine may read), tracker.go (the goroutine that owns the rest), roster.go (members and
+// their status), links.go (which peers have a stream), link.go (one stream, dialing side), feed.go (accepting side), delta.go (records as
+// differences), pace.go (nodes that rest), idle.go (less gossip while all do), aperture.go (which peers, beyond 17 nodes), delegate.go and
+// inbox.go (memberlist's callbacks), message.go (user messages in gossip), metadata.go (static facts), watch.go, keys.go (what gossip is
+// encrypted with), transport.go and streams.go (memberlist's wires), udpprobe.go (whether datagrams arrive), config.go (the profile),
+// queue.go (gossip's queues), memberlog.go (what memberlist logs), metrics.go.
 package mesh

@@ -166,8 +166,8 @@ func (p *pulse) handleSilence(c net.Conn) bool {
 	return true
 }
 
-// pulse is the state of one stream. Records go to the tracker from the goroutine that reads them: there are twenty a second from each peer, and
-// to wake another goroutine for each would cost more than all else that is done with it.
+// pulse is the state of one stream. Records go to the tracker from the goroutine that reads them: there are twenty a second from each peer,
+// and to wake another goroutine for each would cost more than all else that is done with it.
 type pulse struct {
 	link    *link
 	done    <-chan struct{}

@@ -26,7 +26,7 @@ func (tr *tracker) tend(ctx context.Context, now time.Time) {
 	tr.announceUnfollowed()
 	mayBeLarge := tr.isJoining || len(peers) > DefaultSampleSize
 	for name, isCrowded := range tr.aperture {
-		if tr.links[name] != nil || mayBeLarge && !tr.takeLinkTurn(now) {
+		if tr.links[name] != nil || (mayBeLarge && !tr.takeLinkTurn(now)) {
 			continue
 		}
 		e := tr.roster.entries[name]

@@ -150,7 +150,10 @@ func (tr *tracker) read(n notes) {
 // gossiped takes in a record that came by gossip, if it is news, and passes it on.
 func (tr *tracker) gossiped(r received, now time.Time) {
 	e := tr.roster.entries[r.from.name]
-	if e == nil || r.from.name == tr.facts.self.Name || !e.alive || originOf(e.member) != r.from || !e.isNews(r.load, r.from.started) {
+	if e == nil || r.from.name == tr.facts.self.Name || !e.alive {
+		return
+	}
+	if originOf(e.member) != r.from || !e.isNews(r.load, r.from.started) {
 		return
 	}
 	l := r.load

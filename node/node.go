@@ -128,7 +128,8 @@ type closer struct {
 
 // Run runs the node until ctx ends, then drains and stops it. The error is for the operator.
 func Run(ctx context.Context, s config.Settings, o RunOptions) error {
-	// The loops that carry bytes keep their places in Go's scheduler while they sleep, and all else is to have as many as there are processors (tcp.OpenRelay).
+	// The loops that carry bytes keep their places in Go's scheduler while they sleep, and all else is to have as many as there are
+	// processors (tcp.OpenRelay).
 	places := runtime.GOMAXPROCS(0)
 	runtime.GOMAXPROCS(places + max(1, places/4))
 	log := telemetry.NewLogger(os.Stderr, s.LogLevel, s.LogJSON)

@@ -71,7 +71,8 @@ func TestRaftStreamsAreTheCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	open := func(name string) *peerport.Mux {
-		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: &key, Self: peerport.Identity{ID: name + "-1", Name: name, Role: peerport.RoleServer}})
+		self := peerport.Identity{ID: name + "-1", Name: name, Role: peerport.RoleServer}
+		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Key: &key, Self: self})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,6 @@
 //
 // Reading order: store.go (life), apply.go (writes), feed.go and read.go (reads), current.go (catching up), status.go, servers.go (membership), leader.go
 // (what only a leader does), disk.go (a slow disk), stream.go (raft over our streams), transport.go (checks on messages),
-// machine.go (raft's view of the state machine), localcopy.go (the copy for a start without quorum), snapshots.go (what is on disk), recover.go (going on
-// without a lost majority), errors.go, metrics.go.
+// machine.go (raft's view of the state machine), localcopy.go (the copy for a start without quorum), snapshots.go (what is on disk),
+// recover.go (going on without a lost majority), errors.go, metrics.go.
 package store

@@ -14,11 +14,16 @@ type Experiment struct {
 	HasFitted   bool   `json:"fitted"`    // the suspects were slow before, and did no harm
 }
 
-// startExperiment needs no further proof if the suspects were never quick, and the victim's route is well at the same time on another worker.
+// startExperiment needs no further proof if the suspects were never quick, and the victim's route is well at the same time on another
+// worker.
 func (t *Tracker) startExperiment(victim *Request, suspect *route, now time.Time) Experiment {
 	hasControl := slices.ContainsFunc(t.order, func(w *worker) bool { return w.wasOnTimeSince(victim) })
-	return Experiment{Victim: victim.route.id, SafeLimit: victim.route.findBearable(suspect, now), IsConfirmed: hasControl && suspect.quick < 1,
-		HasFitted: suspect.samples >= minSamples && !suspect.works()}
+	return Experiment{
+		Victim:      victim.route.id,
+		SafeLimit:   victim.route.findBearable(suspect, now),
+		IsConfirmed: hasControl && suspect.quick < 1,
+		HasFitted:   suspect.samples >= minSamples && !suspect.works(),
+	}
 }
 
 func (rec *record) protects(r *route) bool {

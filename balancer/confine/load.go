@@ -35,8 +35,8 @@ func (l *load) measureRate(now time.Time) float64 {
 	return l.arrivals * fadeFactor(now.Sub(l.countedAt), loadMemory) / window
 }
 
-// wouldFit reports whether the requests of an experiment wait only because one place on each worker is left to the victims. They then get that
-// place too, or the limit would turn a busy route into an overloaded one.
+// wouldFit reports whether the requests of an experiment wait only because one place on each worker is left to the victims. They then get
+// that place too, or the limit would turn a busy route into an overloaded one.
 func (t *Tracker) wouldFit(rec *record, workers func() int, now time.Time) bool {
 	if rec.load.took == 0 || now.Sub(rec.load.since) < ReportInterval+time.Second {
 		return rec.Experiment.HasFitted

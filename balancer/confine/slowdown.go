@@ -71,8 +71,8 @@ func (r *route) mayHaveDelayed(victim *route) bool {
 	return wasSlowFirst || isFlooded
 }
 
-// blameCrowd begins an experiment if more requests of one kind were ahead of the first victims than their route is known to bear. If not, the
-// route is late for another reason, and what piles up later is an effect.
+// blameCrowd begins an experiment if more requests of one kind were ahead of the first victims than their route is known to bear. If not,
+// the route is late for another reason, and what piles up later is an effect.
 func (t *Tracker) blameCrowd(row []*Request, now time.Time) {
 	route := row[0].route
 	if route.quick < 4*minSamples || route.unwellAt.After(route.lastOnTime) { // it was not well before

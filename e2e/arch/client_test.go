@@ -10,11 +10,13 @@ import (
 )
 
 // sharedWithClient are the packages of the node, the mesh and the store that the portable client may import.
-var sharedWithClient = []string{"node/portable/api", "node/portable/bundle/...", "node/portable/config/...", "node/workers/reconcile", "node/host/processes/tool", "node/host/rights",
-	"node/portable/api/connlimit", "node/portable/appfile", "node/portable/cron", "node/portable/secrets/...", "node/portable/text/...", "node/host/stat",
-	"node/host/processes/cgroup", "node/host/processes/privilege", "node/host/dns", "mesh/admit", "mesh/peerport", "mesh/tlsconn",
-	"node/portable/api/feature", "node/portable/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "store/tick",
-	"balancer/stats"}
+var sharedWithClient = []string{
+	"node/portable/...", "node/workers/reconcile", "node/databases/replicas",
+	"node/host/rights", "node/host/stat", "node/host/dns",
+	"node/host/processes/tool", "node/host/processes/cgroup", "node/host/processes/privilege",
+	"mesh/admit", "mesh/peerport", "mesh/tlsconn", "balancer/stats",
+	"store/spec", "store/fsm", "store/wholefile", "store/tick",
+}
 
 const maxClientModules = 27
 

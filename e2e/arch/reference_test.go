@@ -119,7 +119,8 @@ func (tree *sourceTree) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range tree.sources {
 		if f.test ||
-			!slices.Contains([]string{"node/portable/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/deploy/planning", "cmd/meshnode/deploy/rollout",
+			!slices.Contains([]string{"node/portable/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/deploy/planning",
+				"cmd/meshnode/deploy/rollout",
 				"cmd/meshnode/restore"},
 				f.dir) {
 			continue

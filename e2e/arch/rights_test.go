@@ -9,7 +9,8 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 
 // untrustedPathPackages are packages that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
-var untrustedPathPackages = []string{"node/traffic/dataplane/files", "node/workers/supervisor", "node/workers/logs", "node/workers/supervisor/globs",
+var untrustedPathPackages = []string{"node/traffic/dataplane/files", "node/workers/supervisor", "node/workers/logs",
+	"node/workers/supervisor/globs",
 	"node/workers/supervisor/policy", "node/traffic/dataplane", "node/workers/delivery", "node/workers/appdata", "node/portable/bundle"}
 
 // fileCalls open, make, move or change what is at a path.

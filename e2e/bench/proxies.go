@@ -52,7 +52,8 @@ func proxyJobs() []job {
 			out = append(out, job{Kind: kind, Name: name, Mode: mode, Contender: w})
 		}
 	}
-	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS, meshHTTPS, nginxEdge, meshEdge)
+	add(kindForward, toCheap, "", nginx, haproxy, meshnode, haproxyTLS, nginxHTTP, haproxyHTTP, caddy, meshHTTP, meshHTTP2, nginxHTTPS,
+		meshHTTPS, nginxEdge, meshEdge)
 	add(kindForward, toNode, "", nginx, haproxy, meshnode, nginxHTTP, meshHTTP)
 	out = append(out, workerTimeJobs()...)
 	add(kindIdleFront, idleFront, "", nginx, haproxy, meshnode)

@@ -85,7 +85,9 @@ func forwardTable(results []result) string {
 		return ""
 	}
 	return text + fmt.Sprintf("\nwrk with %d connections (%d for 1 MiB) for %.0f s, two NGINX servers of one worker behind; medians [least, most] of the rounds, in which contenders take turns. "+
-		"meshnode: one node that runs no worker passes all on to another, encrypted. haproxy tls: TLS 1.3 to the servers, with certificates on both sides. https: clients speak TLS, with a certificate of ECDSA. "+
+		"meshnode: one node that runs no worker passes all on to another, encrypted. "+
+		"haproxy tls: TLS 1.3 to the servers, with certificates on both sides. "+
+		"https: clients speak TLS, with a certificate of ECDSA. "+
 		"log and limit: each request has a line in a file, and counts towards a limit for its client.\n",
 		forwardConns, bigConns, forwardTime.Seconds())
 }

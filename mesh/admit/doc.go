@@ -18,8 +18,8 @@
 // newcomer that whoever sends a key has been given the code: it is random, and nobody is told but the reader of the screen. Without it anybody who
 // answers in a server's place could hand the newcomer the key of a cluster of his own, and have it run what he likes: one try in 2^30, five in the life of a process.
 //
-// It opens no connection (package peerport does, and binds it) and knows nothing of keys: what it hands over is a text. What is said on a stream of this
-// package is worth nothing on another, because everything hangs on the binding.
+// It opens no connection (package peerport does, and binds it) and knows nothing of keys: what it hands over is a text. What is said on a
+// stream of this package is worth nothing on another, because everything hangs on the binding.
 //
 // Concurrency: a Desk is safe for concurrent use. Serve blocks and waits for every goroutine it has started. Ask is one call in one
 // goroutine.

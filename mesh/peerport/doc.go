@@ -1,5 +1,5 @@
-// Package peerport accepts, dials and authenticates TCP streams on the single port between servers, and passes each stream to the component that
-// handles its protocol (gossip, raft, forward, api, load).
+// Package peerport accepts, dials and authenticates TCP streams on the single port between servers, and passes each stream to the component
+// that handles its protocol (gossip, raft, forward, api, load).
 //
 // With a cluster key every stream is TLS 1.3 with certificates on both sides. Nothing is handed out and nothing is stored: the key of the
 // certificate authority is derived from the cluster key, so every node that holds the key makes its own certificate at start and can check

@@ -3,8 +3,9 @@
 // (worker logs), accessController (operator certificates) and recoveryController (backups and quorum loss). New gives each only what
 // it uses.
 //
-// The package neither proxies connections nor starts workers. It commits changes to the replicated configuration, which node/traffic/dataplane and
-// node/workers follow. Package node/portable/api defines the operations, their required roles and their wording in the audit log.
+// The package neither proxies connections nor starts workers. It commits changes to the replicated configuration, which
+// node/traffic/dataplane and node/workers follow. Package node/portable/api defines the operations, their required roles and their wording
+// in the audit log.
 //
 // A report is one server's api.LocalStatus, and a finding is an api.Warning. A rollout takes one app's release from server to server; a
 // deployment changes several apps together. Both are open while in progress. A release is refused if its rollout fails or is canceled.

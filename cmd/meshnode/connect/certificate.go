@@ -17,7 +17,8 @@ type Certificate struct {
 	Expires time.Time
 }
 
-// ReadCertificate parses an operator's certificate and private key, together called a pass in package peerport. It does not check the expiry.
+// ReadCertificate parses an operator's certificate and private key, together called a pass in package peerport. It does not check the
+// expiry.
 func ReadCertificate(certAndKey []byte) (Certificate, error) {
 	cert, err := peerport.ParsePass(certAndKey)
 	if err != nil {

@@ -84,8 +84,10 @@ const limitEach = 1_000_000
 // firstPort is the port of the first server behind a proxy.
 const firstPort = 9001
 
-// New returns the front of that name: "nginx", "nginx http", "haproxy", "haproxy http", "haproxy tls", "caddy", "meshnode", "meshnode http", "meshnode http, two servers";
-// "nginx https", "haproxy https" and "meshnode https", which speak TLS with the clients; and "nginx http, log and limit" and "meshnode http, log and limit"; each with a policy behind a slash where it is to have another than its default. bin is meshnode's binary, dir a scratch folder.
+// New returns the front of that name: "nginx", "nginx http", "haproxy", "haproxy http", "haproxy tls", "caddy", "meshnode", "meshnode
+// http", "meshnode http, two servers"; "nginx https", "haproxy https" and "meshnode https", which speak TLS with the clients; and "nginx
+// http, log and limit" and "meshnode http, log and limit"; each with a policy behind a slash where it is to have another than its default.
+// bin is meshnode's binary, dir a scratch folder.
 func New(name, bin, dir string) (Front, error) {
 	what, policy, _ := strings.Cut(name, "/")
 	p := proxy{dir: dir, policy: policy}

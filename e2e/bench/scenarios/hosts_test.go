@@ -146,7 +146,8 @@ func (s *hostsSite) growTo(count int) {
 	s.hosts = append(s.hosts, hosts...)
 }
 
-// makeCertificates returns secrets in the form of node/traffic/dataplane/certs. A leaf has about 900 bytes, as one with timestamps of CT logs has.
+// makeCertificates returns secrets in the form of node/traffic/dataplane/certs. A leaf has about 900 bytes, as one with timestamps of CT
+// logs has.
 func (s *hostsSite) makeCertificates(hosts []string) map[string]spec.Secret {
 	clusterKey, err := peerport.ParseKey(s.lab.Key)
 	s.check(err)

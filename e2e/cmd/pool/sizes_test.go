@@ -82,7 +82,8 @@ func TestRotationHasWhatCILeavesOut(t *testing.T) {
 func TestHelpersOfTheFullSizeAreKnown(t *testing.T) {
 	// These only choose how a test runs, and where its results go.
 	known := append([]string{"suite.AloneIfTimed", "suite.Covers", "suite.Updating", "suite.MainLong"}, fullSizeHelpers...)
-	for _, folder := range slices.Concat(listFolders(t, "e2e/lab/*.go"), listFolders(t, "e2e/lab/*/*.go"), listFolders(t, "e2e/support/*/*.go")) {
+	helpers := slices.Concat(listFolders(t, "e2e/lab/*.go"), listFolders(t, "e2e/lab/*/*.go"), listFolders(t, "e2e/support/*/*.go"))
+	for _, folder := range helpers {
 		targets := fullSizeHelpers
 		if filepath.Base(folder) == "suite" {
 			targets = []string{"long"}

@@ -62,7 +62,8 @@ func listTests(ctx context.Context, dir string, suites []string, pattern string)
 	return tests, nil
 }
 
-// locateBinary returns where a folder's test binary is. Its whole path counts, because e2e/suites/servers/faults and e2e/long/faults have the same name.
+// locateBinary returns where a folder's test binary is. Its whole path counts, because e2e/suites/servers/faults and e2e/long/faults have
+// the same name.
 func locateBinary(dir, suite string) string { return filepath.Join(dir, "tests", suite+".test") }
 
 func isLong(suite string) bool { return filepath.Base(filepath.Dir(suite)) == "long" }

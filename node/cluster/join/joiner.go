@@ -125,7 +125,8 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 
 // openPeerPort takes a nil key for -insecure. During a key rotation the port also accepts a second key (opts.Also).
 func (j *Joiner) openPeerPort(key *peerport.Key) error {
-	opts := peerport.Options{Bind: j.opts.Settings.Bind, Self: peerport.Identity{ID: j.ID, Name: j.Cluster.Node, Role: peerport.RoleServer}, Logger: j.log,
+	self := peerport.Identity{ID: j.ID, Name: j.Cluster.Node, Role: peerport.RoleServer}
+	opts := peerport.Options{Bind: j.opts.Settings.Bind, Self: self, Logger: j.log,
 		Metrics: j.opts.Metrics}
 	if key != nil {
 		keys, err := openKeyring(j.dir, *key)

@@ -106,7 +106,8 @@ func withPeer(t *testing.T, respond func() (api.Hello, error)) *Joiner {
 		network.Close()
 	})
 	open := func(name, id string) *peerport.Mux {
-		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Self: peerport.Identity{ID: id, Name: name, Role: peerport.RoleServer}})
+		self := peerport.Identity{ID: id, Name: name, Role: peerport.RoleServer}
+		m, err := peerport.Open(peerport.Options{Bind: "127.0.0.1:0", Self: self})
 		if err != nil {
 			t.Fatal(err)
 		}

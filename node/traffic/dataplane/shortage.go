@@ -89,8 +89,10 @@ func (p *Plane) shortageCounts() []telemetry.Count {
 			turned, _, _ := p.cluster.Mux.Shortage()
 			return float64(p.Proxy.Shortage(tcp.Descriptors).Total + turned)
 		}),
-		telemetry.Total("shortage_relays_total", "Connections refused at the limit on relayed connections.", func() float64 { return float64(p.Proxy.Shortage(tcp.Relays).Total) }),
-		telemetry.Total("shortage_ports_total", "Connections for which this server had no port to dial from.", func() float64 { return float64(p.Proxy.Shortage(tcp.Ports).Total) }),
+		telemetry.Total("shortage_relays_total", "Connections refused at the limit on relayed connections.",
+			func() float64 { return float64(p.Proxy.Shortage(tcp.Relays).Total) }),
+		telemetry.Total("shortage_ports_total", "Connections for which this server had no port to dial from.",
+			func() float64 { return float64(p.Proxy.Shortage(tcp.Ports).Total) }),
 		telemetry.Gauge("descriptors_open", "Descriptors of this process that are open now.", func() float64 { _, open := descriptors(); return float64(open) }),
 		telemetry.Gauge("descriptors_limit", "Descriptors that this process may have open.", func() float64 { limit, _ := descriptors(); return float64(limit) }),
 	}

@@ -23,8 +23,8 @@
 // once.
 //
 // Read book.go (all), folder.go (where an app's files are), slot.go, policy.go, app.go (an app's files and their cap), run.go (a process's pipes),
-// reader.go and poller.go (how they are read), split.go, sink.go (from a gulp to lines), block.go and file.go (from lines to a file), compressor.go
-// (compression), custom.go and moment.go (files as PM2 writes them), tail.go and cause.go (why a process has failed), follow.go,
-// query.go, back.go and archive.go (reading back), search.go and filter.go (searches), old.go (logs of deleted apps),
+// reader.go and poller.go (how they are read), split.go, sink.go (from a gulp to lines), block.go and file.go (from lines to a file),
+// compressor.go (compression), custom.go and moment.go (files as PM2 writes them), tail.go and cause.go (why a process has failed),
+// follow.go, query.go, back.go and archive.go (reading back), search.go and filter.go (searches), old.go (logs of deleted apps),
 // accesslog.go (a log that this process writes itself), metrics.go.
 package logs

@@ -115,7 +115,8 @@ func caIsGoneForADay(t *testing.T) {
 	for _, c := range list {
 		why, next, _ := strings.Cut(c.Error, "; next try: ")
 		at, err := time.Parse(timeLayout, next)
-		if why != "the CA cannot be reached at "+ca+": dial tcp "+strings.TrimSuffix(strings.TrimPrefix(ca, "https://"), "/dir")+": connect: connection refused" ||
+		address := strings.TrimSuffix(strings.TrimPrefix(ca, "https://"), "/dir")
+		if why != "the CA cannot be reached at "+ca+": dial tcp "+address+": connect: connection refused" ||
 			err != nil ||
 			time.Until(at) < -time.Minute ||
 			time.Until(at) > time.Hour {
