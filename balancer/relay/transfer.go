@@ -46,14 +46,11 @@ func (s *PeerStream) transferOnce(l *Loop) (res transferResult, err error) {
 
 func (s *PeerStream) isConnDone() bool {
 	c := &s.conn
-	return c.active &&
-		c.sendDone &&
-		c.recvDone &&
-		c.pendingFrame == 0 &&
-		(c.eofDelivered || s.local.FD < 0) &&
-		len(s.out.left) == 0 &&
-		s.out.piped == 0 &&
-		len(s.unsent) == 0
+	hasSentAll := c.sendDone && c.pendingFrame == 0
+	hasDeliveredAll := c.recvDone && (c.eofDelivered || s.local.FD < 0)
+	isFlushed := len(s.out.left) == 0 && s.out.piped == 0 && len(s.unsent) == 0
+	isDone := hasSentAll && hasDeliveredAll && isFlushed
+	return c.active && isDone
 }
 
 func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
@@ -62,10 +59,8 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if c.active &&
-		s.local.failed &&
-		(c.sendDone || !flushed) &&
-		s.local.FD >= 0 { // a reset after EOF, or while wire is full
+	hasFailed := c.active && s.local.failed && s.local.FD >= 0
+	if hasFailed && (c.sendDone || !flushed) { // a reset after EOF, or while wire is full
 		s.abortConn(l, Broken)
 	}
 	switch {
@@ -107,20 +102,23 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 		return false, nil
 	}
 	// A busy loop queues the final end frame in l.tardy, so that it can share a packet with the next request.
-	if size == 0 &&
-		kind == frameEnd &&
-		c.recvDone &&
-		l.tardy.enabled {
+	isFinalEnd := size == 0 && kind == frameEnd && c.recvDone
+	if isFinalEnd && l.tardy.enabled {
 		l.tardy.delayEnd(s, l.now)
 		return true, nil
 	}
 	s.out.bulk = size == limit && s.wire.Layer == nil
-	b := l.mem.plain[responseHeadroom:responseHeadroom]
-	if size > 0 {
-		putHeader(l.mem.plain[responseHeadroom:], frameData, size)
-		b = b[:headerSize+size]
+	return true, s.writeFrames(l, l.frameRead(size), kind)
+}
+
+// frameRead puts a header before the size bytes that sendToPeer has read. Without any, there is no frame.
+func (l *Loop) frameRead(size int) []byte {
+	b := l.mem.plain[responseHeadroom:]
+	if size == 0 {
+		return b[:0]
 	}
-	return true, s.writeFrames(l, b, kind)
+	putHeader(b, frameData, size)
+	return b[:headerSize+size]
 }
 
 // flushWire writes pending output to the peer and reports whether all of it was written. The helper again filters out EAGAIN.

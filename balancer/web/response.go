@@ -197,10 +197,8 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 	if wrapper != nil { // the length may change
 		out = framingFor(http1.Chunked, x.info.minor)
 	}
-	x.info.closeAfter = x.info.closeAfter ||
-		out == http1.UntilClose ||
-		!x.req.done ||
-		s.engine.draining.Load()
+	cannotReuse := out == http1.UntilClose || !x.req.done
+	x.info.closeAfter = x.info.closeAfter || cannotReuse || s.engine.draining.Load()
 	up.uses++
 	up.setKeepAliveHint(resp.IdleSeconds)
 	x.rec.status, x.rec.respondedAt = resp.Status, s.now()
