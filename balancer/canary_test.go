@@ -7,7 +7,7 @@ import (
 
 // A canary release gets its share of the connections under every policy, wherever it runs and at any cluster size. If its node is gone, the
 // stable release gets them all.
-func TestCanary(t *testing.T) {
+func TestCanaryGetsItsShare(t *testing.T) {
 	for _, policy := range []string{PolicyLeastLoad, PolicyRoundRobin, PolicyLeastConnections, PolicyRandom, PolicyHash} {
 		for _, peers := range []int{1, 3, 12} {
 			for _, here := range []bool{false, true} {

@@ -75,6 +75,9 @@ func open(t *testing.T) *sourceTree {
 			if slices.Contains([]string{".git", "bin", "node_modules", "testdata"}, d.Name()) {
 				return fs.SkipDir
 			}
+			if rel == ".ci/lint" { // a module of its own
+				return fs.SkipDir
+			}
 			return nil
 		}
 		if !slices.Contains(looked, path.Ext(rel)) && path.Dir(rel) != "." && rel != allowedSkips {

@@ -97,7 +97,7 @@ func TestSettings(t *testing.T) {
 	f.status.Settings = map[string]string{"forward": "tls", "idle_timeout": "0"}
 	term := online(t, f)
 	term.expect(t, "set", exitDone, "forward=tls\nidle_timeout=0\n", "")
-	term.expect(t, "set forward=plain", exitDone, "forward=plain\n", "")
+	term.expect(t, "set forward=plain", exitDone, "forward=plain\n", "forward=plain has no effect: servers always forward with TLS\n")
 	term.run(t, "status")
 	if !strings.Contains(term.out.String(), "plain text between servers") {
 		t.Errorf("status does not tell: %s", term.out)

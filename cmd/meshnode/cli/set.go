@@ -106,6 +106,9 @@ func parseSettings(args []string) (map[string]string, error) {
 func (t *target) set(ctx context.Context, c *console, client *api.Client, values map[string]string) (err error) {
 	shown := slices.Sorted(maps.Keys(values))
 	warnOfLostName(ctx, c, client, values)
+	if values[spec.SettingForward] == spec.ForwardPlain {
+		c.say("forward=plain has no effect: servers always forward with TLS")
+	}
 	err = setBucket(ctx, c, client, values)
 	if err != nil {
 		return err

@@ -107,7 +107,8 @@ func TestDatabasesOutliveTheirServers(t *testing.T) {
 	w.Await("command meshnode status | grep 'the database shop-postgres on web-1 is down'")
 	w.Show("meshnode server remove -yes web-1 && meshnode status")
 	w.runRemedies("meshnode db restore .* shop", "")
-	w.Show("curl web-2/order && meshnode db shell redis -- get session", "^2$", "^ann$")
+	// It counts the orders, because a sequence skips numbers after a recovery.
+	w.Show("curl -f web-2/order >/dev/null && curl web-2/ && meshnode db shell redis -- get session", "^2$", "^ann$")
 
 	page := machines.ReadBlocks(t, "../../../docs/backup.md")
 	w.Show(s3.Adapt(page[0].Code) + "meshnode db list && meshnode audit >~/audit && ! grep secret+ ~/audit")
@@ -117,7 +118,8 @@ func TestDatabasesOutliveTheirServers(t *testing.T) {
 	w.Await("ssh root@web-1 true")
 	w.Show("meshnode context delete prod && meshnode server add root@web-1 && " + s3.Adapt(page[2].Code))
 	w.Show("curl web-1/ web-1/photo && meshnode db shell redis -project shop -- get session", "^2$", "^a picture$", "^ann$")
-	w.Show("curl web-1/order && "+s3.Adapt(page[2].Code)+"curl web-1/order && meshnode status", "^4$")
+	w.Show("curl web-1/order && "+s3.Adapt(page[2].Code)+"curl -f web-1/order && meshnode status")
+	w.Show("curl web-1/", "^4$")
 }
 
 // formatZone returns a time zone (RFC 8536) in which it is 3 o'clock at that moment.
