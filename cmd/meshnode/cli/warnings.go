@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"meshnode/node/portable/api"
+	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
@@ -53,7 +54,11 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 	c.warnedOfOwnPort = make(map[string]bool)
 	for _, app := range apps {
 		old, exists := current[app.Name]
-		app = app.WithOwnPorts(status.Settings[spec.SettingOwnPorts])
+		setting := status.Settings[spec.SettingOwnPorts]
+		if setting == "" && !exists && closesNewPorts(ctx, client) {
+			setting = spec.OwnPortsClosed
+		}
+		app = app.WithOwnPorts(setting)
 		app.Learned = old.Learned
 		isNodeJS := app.Mode == spec.ModeCluster || (cmp.Or(app.Mode, spec.ModeAuto) == spec.ModeAuto && appfile.StartsNode(app.Command))
 		// Learned holds the ports that the app has opened itself. A new Node.js app has none yet, so its port is unknown.
@@ -63,6 +68,12 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 		}
 	}
 	return nil
+}
+
+// closesNewPorts reports whether the servers close the port of a new site without the setting own_ports. In doubt, the warning stays.
+func closesNewPorts(ctx context.Context, client *api.Client) bool {
+	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	return err == nil && projects.Level.Supports(feature.Protection)
 }
 
 func warnOfExposedPorts(c *console, apps []spec.App) {

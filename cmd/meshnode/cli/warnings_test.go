@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"meshnode/node/portable/api"
+	"meshnode/store/spec"
 )
 
 func (f *fakeNode) look(context.Context, api.Request, api.LookRequest) ([]api.Look, error) {
@@ -34,6 +35,7 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 		} {
 			f := &fakeNode{seen: seen{keeps: true}, rescue: rescue{findings: c.findings}}
 			f.status.Members = []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "b", Status: "alive"}}
+			f.status.Settings = map[string]string{spec.SettingOwnPorts: spec.OwnPortsOpen}
 			term := online(t, f)
 			term.environ[0] = "HOME=/nowhere" // deploy refuses the home folder
 			withFile(t, term, "eco.json", `{ name: "app", script: "server.js", `+c.keys+` }`)
@@ -41,6 +43,16 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 				t.Errorf("%s: %s: exit code %d, want one %q in:\n%s", c.name, line, code, c.want, term.errs)
 			}
 		}
+	}
+}
+
+// An upgraded cluster has no setting own_ports, and closes the port of each new site.
+func TestNewSiteOfAnUpgradedClusterGetsNoWarningOfItsPort(t *testing.T) {
+	term := online(t, &fakeNode{seen: seen{keeps: true}})
+	withFile(t, term, "eco.json", `{ name: "app", script: "server.js", hosts: "a.test", deny: "all" }`)
+	code := term.run(t, "start eco.json")
+	if code == exitFailed || strings.Contains(term.errs.String(), "its own port") {
+		t.Errorf("exit code %d:\n%s", code, term.errs)
 	}
 }
 
