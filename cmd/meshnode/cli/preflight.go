@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"meshnode/node/portable/api"
@@ -30,10 +31,27 @@ func runPreflight(ctx context.Context, c *console, client *api.Client, apps []sp
 		if err != nil {
 			return // the start itself reports an error
 		}
+		results = keepHostsOf(ctx, client, app, results)
 		for _, line := range listPreflightWarnings(app.Name, results, remedy) {
 			c.say("warning: %s", line)
 		}
 	}
+}
+
+// keepHostsOf drops the results of servers that may not run the app. They check nothing, and would pass for having its program.
+func keepHostsOf(ctx context.Context, client *api.Client, app spec.App, results []api.Look) []api.Look {
+	if !slices.ContainsFunc(results, func(r api.Look) bool { return r.Error != "" }) {
+		return results
+	}
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err != nil {
+		return results
+	}
+	return slices.DeleteFunc(results, func(r api.Look) bool {
+		return slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool {
+			return m.Node == r.Node && (m.NoWorkers || !m.MayRun(app))
+		})
+	})
 }
 
 // listPreflightWarnings compares the servers' results (one api.Look each). A failure on all servers is left for the start to report.

@@ -46,6 +46,19 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 	}
 }
 
+// A program of the project's packages, such as next, is in no server's PATH.
+func TestServerThatMayNotRunTheAppIsNotCompared(t *testing.T) {
+	f := &fakeNode{seen: seen{keeps: true}, rescue: rescue{findings: []api.Look{{Node: "a"}, {Node: "b", Error: "it is not in PATH"}}}}
+	f.status.Members = []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "b", Status: "alive"}}
+	term := online(t, f)
+	term.environ[0] = "HOME=/nowhere" // deploy refuses the home folder
+	withFile(t, term, "eco.json", `{ name: "app", script: "server.js" }`)
+	code := term.run(t, "deploy -n app -i 1 -on-node b server.js")
+	if code == exitFailed || strings.Contains(term.errs.String(), "cannot start") {
+		t.Errorf("exit code %d:\n%s", code, term.errs)
+	}
+}
+
 // An upgraded cluster has no setting own_ports, and closes the port of each new site.
 func TestNewSiteOfAnUpgradedClusterGetsNoWarningOfItsPort(t *testing.T) {
 	term := online(t, &fakeNode{seen: seen{keeps: true}})

@@ -19,6 +19,7 @@ import (
 // macProject is a project with native modules, installed as on a Mac. It responds to / with the text given to setLabel.
 type macProject struct {
 	name, install, source string
+	reason                string // why a server builds
 	files                 map[string]string
 }
 
@@ -31,8 +32,9 @@ const (
 )
 
 func serverProject(name, install, work string, files ...string) macProject {
-	p := macProject{name: name, install: install, source: "label.js", files: map[string]string{"server.js": work + serveResult,
-		"package.json": `{"name": "shop", "scripts": {"start": "node server.js"}}`}}
+	p := macProject{name: name, install: install, source: "label.js", reason: "was installed for darwin"}
+	p.files = map[string]string{"server.js": work + serveResult,
+		"package.json": `{"name": "shop", "scripts": {"start": "node server.js"}}`}
 	for i := 0; i < len(files); i += 2 {
 		p.files[files[i]] = files[i+1]
 	}
@@ -40,7 +42,8 @@ func serverProject(name, install, work string, files ...string) macProject {
 }
 
 func nextProject() macProject {
-	return macProject{name: "next", install: npmOnMac + "next@15 react@19 react-dom@19", source: "label.js", files: map[string]string{
+	const install = npmOnMac + "next@15 react@19 react-dom@19"
+	return macProject{name: "next", install: install, source: "label.js", reason: "nothing is built here", files: map[string]string{
 		"pages/index.js": "export default () => null;\n" +
 			"export const getServerSideProps = ({ res }) => { res.end(require('../label')); return { props: {} } }",
 		"pages/about.js": "export default () => <h1>about</h1>",
@@ -95,7 +98,7 @@ func TestProjectsFromAMac(t *testing.T) {
 			m.useSSH(nodes)
 			m.useProject(p)
 			begun := time.Now()
-			m.expect("meshnode deploy -settle 0 -i 1 -on-node h2", 0, "was installed for darwin", "so a server installs and builds")
+			m.expect("meshnode deploy -settle 0 -i 1 -on-node h2", 0, p.reason, "so a server installs and builds")
 			first := time.Since(begun)
 			m.expectAnswer(l, nodes[1], "first")
 
