@@ -129,6 +129,9 @@ func dropCoding(a response) http.Header {
 	for _, name := range []string{"Date", "Connection", "Keep-Alive", "Content-Length", "Vary", "Accept-Ranges"} {
 		header.Del(name)
 	}
+	// The node adds these, as the manual says.
+	header.Del("Cache-Status")
+	header.Del("X-Request-Id")
 	header.Set("Etag", strings.TrimPrefix(header.Get("Etag"), "W/"))
 	return header
 }
