@@ -118,7 +118,7 @@ func TestDatabasesOutliveTheirServers(t *testing.T) {
 	w.Await("ssh root@web-1 true")
 	w.Show("meshnode context delete prod && meshnode server add root@web-1 && " + s3.Adapt(page[2].Code))
 	w.Show("curl web-1/ web-1/photo && meshnode db shell redis -project shop -- get session", "^2$", "^a picture$", "^ann$")
-	w.Show("curl web-1/order && "+s3.Adapt(page[2].Code)+"curl -f web-1/order && meshnode status")
+	w.Show("curl web-1/order && " + s3.Adapt(page[2].Code) + "curl -f web-1/order && meshnode status")
 	w.Show("curl web-1/", "^4$")
 }
 
