@@ -232,6 +232,9 @@ func TestCallsThatTheKernelLacks(t *testing.T) {
 				if name == "clone3" && errno == "EPERM" {
 					urls = urls[:1] // Node.js fails regardless: its C library has no fallback after EPERM
 				}
+				if name == "io_uring_enter" {
+					urls = urls[:1] // only Node.js makes this call, and a kernel that lacks it lacks io_uring_setup too
+				}
 				before := len(h.Output())
 				h.useStrace(fmt.Sprintf("-e trace=%s -e inject=%[1]s:error=%s", name, errno))
 				h.Restart()
