@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/node/portable/api"
+	"meshnode/node/workers/reconcile"
 	"meshnode/store/spec"
 )
 
@@ -47,10 +49,9 @@ func keepHostsOf(ctx context.Context, client *api.Client, app spec.App, results 
 	if err != nil {
 		return results
 	}
+	hosts := planning.FindHosts(status.Members, app)
 	return slices.DeleteFunc(results, func(r api.Look) bool {
-		return slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool {
-			return m.Node == r.Node && (m.NoWorkers || !m.MayRun(app))
-		})
+		return !slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == r.Node })
 	})
 }
 

@@ -51,12 +51,13 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 	if err != nil {
 		return err
 	}
+	setting := status.Settings[spec.SettingOwnPorts]
+	isNewClosed := setting == "" && closesNewPorts(ctx, client)
 	c.warnedOfOwnPort = make(map[string]bool)
 	for _, app := range apps {
 		old, exists := current[app.Name]
-		setting := status.Settings[spec.SettingOwnPorts]
-		if setting == "" && !exists && closesNewPorts(ctx, client) {
-			setting = spec.OwnPortsClosed
+		if !exists && isNewClosed {
+			app = app.WithOwnPorts(spec.OwnPortsClosed)
 		}
 		app = app.WithOwnPorts(setting)
 		app.Learned = old.Learned
