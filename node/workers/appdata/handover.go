@@ -130,7 +130,7 @@ func (h *handoverManager) homePath(u *usage, name string) string {
 func (h *handoverManager) syncToShared(u *usage) (err error) {
 	for name, folder := range u.MovedInUse {
 		if !hasWriter(h.homePath(u, name)) {
-			h.logError(editSharedPath(folder, name, h.homePath(u, name), (*sharedPath).collectJournals))
+			h.logError(h.collectJournals(u, folder, name))
 			delete(u.MovedInUse, name)
 			h.logError(h.saveUsage(u))
 		}
@@ -158,6 +158,14 @@ func (h *handoverManager) syncToShared(u *usage) (err error) {
 		}
 	}
 	return err
+}
+
+func (h *handoverManager) collectJournals(u *usage, folder, name string) error {
+	p, err := h.resolvePath(u, supervisor.Files{Folder: folder}, name)
+	if err != nil {
+		return err
+	}
+	return p.edit((*sharedPath).collectJournals)
 }
 
 func (h *handoverManager) isSharedByWorker(u *usage, name string) bool {

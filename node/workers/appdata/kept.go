@@ -249,10 +249,18 @@ func (h *handoverManager) followAppDir(u *usage, last, next supervisor.Files) er
 		if !hasHome || isTaken {
 			continue
 		}
-		u.Kept = withPath(u.Kept, moved)
-		saveErr := h.saveUsage(u)
-		parentsErr := h.makeHomeParents(u, moved, int(st.Uid), int(st.Gid))
-		err = errors.Join(saveErr, parentsErr, h.moveHome(u, name, moved, rights.Remove))
+		err = h.renameKept(u, name, moved, int(st.Uid), int(st.Gid))
 	}
 	return errors.Join(err, h.keepData(u))
+}
+
+func (h *handoverManager) renameKept(u *usage, from, to string, owner, group int) error {
+	u.Kept = withPath(u.Kept, to)
+	if err := h.saveUsage(u); err != nil { // before the move, so that a crash hides nothing
+		return err
+	}
+	if err := h.makeHomeParents(u, to, owner, group); err != nil {
+		return err
+	}
+	return h.moveHome(u, from, to, rights.Remove)
 }

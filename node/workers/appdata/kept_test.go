@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -286,5 +287,48 @@ func TestDataFollowsTheAppIntoAMonorepo(t *testing.T) {
 		second.start().expect("apps/web/db.json", text)
 		second.exit()
 		first.start().expect("db.json", text)
+	}
+}
+
+func TestJournalComesHomeThroughALinkedFolder(t *testing.T) {
+	d := openUnwatched(t)
+	first := unpackShop(t, d, nil).start().write("real/app.db", sqliteHeader, "real/app.db-journal", "undo")
+	if err := os.Symlink("real", first.path("db")); err != nil {
+		t.Fatal(err)
+	}
+	connection, err := os.OpenFile(first.path("db/app.db"), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unpackShop(t, d, []string{"db/app.db"}).start()
+	connection.Close() // a crash
+	first.exit()
+	expectText(t, "undo", first.sharedPath("db/app.db-journal"))
+}
+
+// blockUsage makes every save of the project's usage fail, as on a full disk.
+func (r *release) blockUsage() {
+	r.t.Helper()
+	file := r.d.handovers.usageFile(&usage{project: filepath.Base(r.d.SharedDir(r.app))})
+	if err := errors.Join(os.Remove(file), os.MkdirAll(filepath.Join(file, "in the way"), 0o700)); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestOpenDatabaseStaysUnlessItsMoveIsRecorded(t *testing.T) {
+	d := openUnwatched(t)
+	first := unpackShop(t, d, nil).start().write("app.db", sqliteHeader, "app.db-journal", "undo")
+	connection, err := os.OpenFile(first.path("app.db"), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer connection.Close()
+	second := unpackShop(t, d, []string{"app.db"})
+	first.blockUsage()
+	if err := d.BeforeStart(second.worker); err == nil {
+		t.Error("the release starts without a record")
+	}
+	if pathExists(first.sharedPath("app.db")) {
+		t.Error("the database has left its journal, and no record leads back to it")
 	}
 }

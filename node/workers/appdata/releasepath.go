@@ -62,7 +62,10 @@ func (p releasePath) mergeAndLink(s *sharedPath) error {
 	movesOpenDatabase := !s.hasHome() && IsSQLite(p.fullPath()) && hasWriter(p.fullPath())
 	if movesOpenDatabase {
 		p.u.MovedInUse = maps.Collect(maps.All(p.u.MovedInUse))
-		p.u.MovedInUse[p.rel] = p.release.Folder
+		p.u.MovedInUse[p.name] = p.release.Folder
+		if err := p.h.saveUsage(p.u); err != nil { // first, as only this record leads back to the journal
+			return err
+		}
 	}
 	setAside := p.h.store.leftovers.setAsideFunc(p.release.Folder)
 	merge := func(from *sharedPath) error { return from.mergeIntoHome(setAside) }

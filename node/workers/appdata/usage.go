@@ -74,6 +74,9 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 		last.Folder = filepath.Join(filepath.Dir(folder), filepath.Base(last.Folder))
 		u.Last[app] = last
 	}
+	for name, from := range u.MovedInUse {
+		u.MovedInUse[name] = filepath.Join(filepath.Dir(folder), filepath.Base(from))
+	}
 	if u.Seeded == nil { // not recorded by older meshnode versions
 		for _, f := range u.Folders {
 			h.recordSeeded(u, f, f.Shared...)
