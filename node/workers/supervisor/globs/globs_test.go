@@ -22,6 +22,8 @@ func TestIgnorePatterns(t *testing.T) {
 		"src/**test.js": {{"src/test.js", "src/x/a_test.js"}, {"test.js", "src/a.js"}},
 		"*.{log,pid}":   {{"a.log", "x/a.pid"}, {"a.js"}},
 		"a[0-9].js":     {{"a1.js"}, {"ab.js"}},
+		"app/[id]":      {{"app/[id]/page.js"}, {"app/ids/page.js"}},
+		"[...slug]":     {{"app/[...slug]/page.js"}, {"app/page.js"}},
 		"/app/tmp":      {{"tmp/x", "tmp"}, {"x/tmp"}},
 		"/app/tmp/":     {{"tmp/x"}, {"tmpx"}},
 		"/app/*.log":    {{"a.log"}, {"x/a.log"}},

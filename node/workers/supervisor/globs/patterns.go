@@ -88,6 +88,10 @@ func below(folder, path string) string {
 	return rel
 }
 
+// fits also takes a pattern literally, as frameworks name folders like "[id]".
 func fits(list []string, text string) bool {
+	if slices.Contains(list, text) {
+		return true
+	}
 	return slices.ContainsFunc(list, func(pattern string) bool { return doublestar.MatchUnvalidated(pattern, text) })
 }
