@@ -31,7 +31,7 @@ type stream struct {
 	idleSince time.Time // guarded by the pool's lock
 
 	mu        sync.Mutex // guards all below
-	seq       int        // the number of completed requests
+	isReused  bool       // it has completed a request
 	pending   *Request
 	withdrawn bool // the last connection was withdrawn, and the peer has not ended it yet
 	sent      int  // client bytes sent with the last request
@@ -80,11 +80,11 @@ func (s *stream) sendRequest(req *Request) bool {
 	return taken != req // true if OnClosed has already handled the request
 }
 
-func (s *stream) takePending() (req *Request, seq int) {
+func (s *stream) takePending() (req *Request, isReused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	req, s.pending = s.pending, nil
-	return req, s.seq
+	return req, s.isReused
 }
 
 // cancelRequest returns false if the response has already arrived. It keeps the stream open for a while, because a peer that is short of
@@ -120,7 +120,7 @@ func (s *stream) OnMessage(msg []byte) (pause bool) {
 	req, cancelled := s.pending, s.withdrawn
 	if final {
 		s.pending = nil
-		s.seq++
+		s.isReused = true
 		s.withdrawn = s.withdrawn && status == handshake.Accepted
 	}
 	s.mu.Unlock()
@@ -154,7 +154,11 @@ func (s *stream) OnIdle() { s.pool.putStream(s) }
 // OnClosed implements relay.StreamHandler. A reused stream may have died while idle, so its request is retried on another stream.
 func (s *stream) OnClosed() {
 	s.pool.removeStream(s)
-	if req, seq := s.takePending(); req != nil && (seq == 0 || !s.pool.opts.Start(req.SendOnNew)) {
+	req, isReused := s.takePending()
+	if req == nil {
+		return
+	}
+	if !isReused || !s.pool.opts.Start(req.SendOnNew) {
 		req.deliverResult(nil, errBroken)
 	}
 }
