@@ -1,7 +1,6 @@
 'use strict';
 // One app with servers of every kind: two of HTTP, one of HTTPS, two of HTTP/2, one on a Unix path, one of UDP. All say who serves, after ?ms=
 // milliseconds.
-// Connections to the path are the kernel's to give, and meshnode does not know of them: the app finishes them itself when it is to stop.
 const fs = require('fs');
 const { KEY, CERT, SOCKET } = process.env;
 const me = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid });

@@ -101,11 +101,19 @@ func (c workerClients) ListOpen() (open drain.Open) {
 		requests += reply.Requests
 	}
 	open.Connections = max(r.Balancer.Picker(w.App).Open(w.ID)-open.Streams-requests, 0)
+	open.Connections += c.countPathClients()
 	isUnheard := len(replies) == 1 && carried.IsMarked(r.folder, w.ID)
 	if isSharing || isUnheard {
 		open.Connections = max(open.Connections, 1)
 	}
 	return open
+}
+
+func (c workerClients) countPathClients() int {
+	if c.worker.Channel == nil {
+		return 0
+	}
+	return c.worker.Channel.CountPathClients()
 }
 
 func (c workerClients) EndStreams(start, deadline time.Time) {
@@ -127,7 +135,8 @@ func (c workerClients) Drained(ctx context.Context) error {
 	for {
 		changed := p.Changed()
 		// Sharing is asked first: the report that ends it tells of the last connections too, of which Open knows from then on.
-		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.IsMarked(r.folder, w.ID) {
+		hasClients := r.Proxy.Listeners.Shares(w.App, w.ID) || p.Open(w.ID) > 0 || carried.IsMarked(r.folder, w.ID)
+		if !hasClients && c.countPathClients() == 0 {
 			return nil
 		}
 		select {

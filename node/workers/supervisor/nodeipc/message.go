@@ -203,6 +203,7 @@ type Load struct {
 	Spent  float64           `json:"spent"`  // Spent is the sum of these times (milliseconds).
 	Held   bool              `json:"held"`   // Held: the app limits the connections of a server itself.
 	Shut   bool              `json:"shut"`   // Shut: it accepts nothing by itself any more.
+	Paths  int               `json:"paths"`  // Paths is the number of its listeners on shared Unix paths, plus their connections.
 	Active float64           `json:"active"` // Active is for how long its event loop has worked (milliseconds).
 	Idle   float64           `json:"idle"`   // Idle is for how long its event loop has waited (milliseconds).
 }

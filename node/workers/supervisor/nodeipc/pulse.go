@@ -43,6 +43,9 @@ type pulse struct {
 	loop    loop
 	facts   Facts
 	resting bool // it reports only when it is pinged
+
+	paths       int // Load.Paths of the last report
+	closesPaths bool
 }
 
 // loop is how busy an event loop is.
@@ -194,6 +197,7 @@ func (c *Channel) heard(m inbound) {
 		if m.Load != nil {
 			c.pulse.preload, c.pulse.load, c.pulse.beat = true, true, time.Now()
 			c.pulse.loop.take(m.Load.Active, m.Load.Idle)
+			c.pulse.paths = m.Load.Paths
 		}
 	}
 	if m.Act == "pong" || m.Act == "load" && m.N != 0 { // a resting worker's report is its pong

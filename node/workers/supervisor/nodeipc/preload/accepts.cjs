@@ -2,6 +2,7 @@
 // How busy this process is, and which connections it has accepted by itself: what is reported to meshnode.
 const { setInterval, setTimeout, clearInterval } = globalThis; // an app's tests may put other clocks in their place
 const counter = require('./count.cjs');
+const paths = require('./paths.cjs');
 const { ours, ignore } = require('./words.cjs');
 
 // Reporter tells meshnode how this process is: at once where it matters, else as often as below, and by that it gives a sign of life.
@@ -69,7 +70,8 @@ class Reporter {
     this.toldAt = monotonic();
     this.sending = true;
     const { active, idle } = utilisation();
-    this.send({ ...ours, ...pong, act: 'load', load: { ...figures, active, idle }, requests: counter.take() }, () => { this.sending = false; });
+    const load = { ...figures, active, idle, paths: paths.count() };
+    this.send({ ...ours, ...pong, act: 'load', load, requests: counter.take() }, () => { this.sending = false; });
   }
 
   end() {

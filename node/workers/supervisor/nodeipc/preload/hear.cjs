@@ -5,6 +5,7 @@ const { drain, part, came, cut, end } = require('./leave.cjs');
 const counter = require('./count.cjs');
 const facts = require('./facts.cjs');
 const { actAsTCP } = require('./pair.cjs');
+const paths = require('./paths.cjs');
 const { share } = require('./requests.cjs');
 const { ours } = require('./words.cjs');
 
@@ -19,6 +20,7 @@ function hear(message, handle, send, reporter) {
     else if (message.act === 'ping') send(pong);
     else if (message.act === 'drain') drain();
     else if (message.act === 'part') part();
+    else if (message.act === 'closePaths') paths.close();
     else if (message.act === 'cut') cut();
     else if (message.act === 'end') end();
     else if (message.act === 'adopt') accepts.adopt();
