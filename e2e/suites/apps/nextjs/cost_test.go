@@ -30,7 +30,7 @@ http { access_log off; proxy_temp_path %[1]s/proxy; client_body_temp_path %[1]s/
 
 const pm2Config = `{"apps": [{"script": "node_modules/next/dist/bin/next", "args": "start", "exec_mode": "cluster"}]}`
 
-const wattConfig = `{"$schema": "https://schemas.platformatic.dev/@platformatic/next/3.54.0.json", "logger": {"level": "warn"},
+const wattConfig = `{"$schema": "https://schemas.platformatic.dev/@platformatic/next/3.80.2.json", "logger": {"level": "warn"},
  "runtime": {"logger": {"level": "warn"}, "server": {"hostname": "0.0.0.0", "port": 3000}},
  "cache": {"adapter": "valkey", "url": "valkey://127.0.0.1:6379"}}`
 
@@ -43,7 +43,7 @@ type front struct {
 }
 
 // BenchmarkVisit gives the CPU time of all of a server's processes, in microseconds: medians of interleaved rounds. It needs npm's
-// registry, Node.js 22, h2load, NGINX and valkey-server. E2E_BEFORE may name another binary to compare with.
+// registry, Node.js, h2load, NGINX and valkey-server. E2E_BEFORE may name another binary to compare with.
 func BenchmarkVisit(b *testing.B) {
 	l := lab.New(b, 4)
 	dir := buildShop(b, "rm -r app/function && sed -i /useCache/d next.config.js") // Watt has no handler for it
@@ -94,7 +94,7 @@ func startPeers(b *testing.B, l *lab.Lab, dir, certificate, key string) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	fixture.RunShell(b, watt, "npm install --no-audit --no-fund wattpm@3.54.0 @platformatic/next@3.54.0 @platformatic/job-queue")
+	fixture.RunShell(b, watt, "npm install --no-audit --no-fund wattpm@3.80.2 @platformatic/next@3.80.2 @platformatic/job-queue")
 	start := func(h *lab.Host, dir, line string) {
 		c := h.Command("sh", "-c", line)
 		c.Dir, c.Env = dir, append(os.Environ(), "PM2_HOME="+work, "NODE_ENV=production")
