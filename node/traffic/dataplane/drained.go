@@ -72,6 +72,10 @@ func (r *routes) Drain(ctx context.Context, w supervisor.Worker, d supervisor.De
 		return plan.FinishFirst(ctx, d.Door)
 	}
 	d.Door.Close()
+	// Not for a worker that stops first: nobody would accept on its paths meanwhile, and their clients would be cut before its stop signal.
+	if w.Channel != nil {
+		_ = w.Channel.ClosePaths() // a worker that is gone accepts nothing
+	}
 	return plan.Finish(ctx, d.Linger)
 }
 

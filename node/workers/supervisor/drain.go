@@ -143,9 +143,6 @@ func (d *door) Resume() { d.worker.setPaused(false) }
 func (d *door) Close() {
 	d.worker.removeFromRouting()
 	d.tellWorker()
-	if d.worker.Channel != nil {
-		_ = d.worker.Channel.ClosePaths() // a worker that is gone accepts nothing
-	}
 }
 
 // tellWorker has a Node.js worker close each connection after its next response. It would take a second word for the half time.
