@@ -134,7 +134,8 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		a.restartWait(now)
 	}
 	a.lacksWorker = errors.Is(err, ErrNoTarget) && !a.isInLine()
-	step := p.planWait(a, &pick, err, starting)
+	waitsLonger := starting || (errors.Is(err, ErrNoTarget) && p.waitsOutStall(a, now))
+	step := p.planWait(a, &pick, err, waitsLonger)
 	if info.Subject != nil && errors.Is(err, ErrFull) {
 		p.queues.noteWait(now)
 		p.confiner.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), !step.ShouldWait() && a.Queued,
@@ -156,7 +157,7 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 // planWait refuses an attempt that found no target, or queues it in one of three lanes: line for local clients waiting for capacity,
 // forwarded for clients of peers, and apart for clients waiting for a ready or sticky worker. lookIn gives the polling interval. ErrFull
 // means that all targets are at capacity, and ErrBusy that the workers have yet to accept earlier connections.
-func (p *Picker) planWait(a *Attempt, pick *pickSummary, err error, starting bool) Step {
+func (p *Picker) planWait(a *Attempt, pick *pickSummary, err error, waitsLonger bool) Step {
 	now, full, busy := pick.now, errors.Is(err, ErrFull), errors.Is(err, ErrBusy)
 	if a.waitStart.IsZero() {
 		a.waitStart = now
@@ -186,7 +187,7 @@ func (p *Picker) planWait(a *Attempt, pick *pickSummary, err error, starting boo
 	default:
 		p.enqueue(a, q, &q.apart)
 	}
-	if starting && !busy {
+	if waitsLonger && !busy {
 		return Step{Err: err, Until: now.Add(retryInterval)}
 	}
 	return waitUntil(a.Deadline, retryInterval, err, now)

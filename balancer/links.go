@@ -32,6 +32,7 @@ type link struct {
 	answers   uint64        // how often it has answered (count)
 	recordAt  time.Time     // when its last load record came
 	heardAt   time.Time     // the same while the link was up; gossip brings records also while it is down
+	stalledAt time.Time     // when it last missed a time limit, or was heard after a gap
 }
 
 // shut tells that the peer is ejected at now.
@@ -60,7 +61,7 @@ func (l *links) set(peer string, up bool) (changed, back bool) {
 	}
 	k := l.findOrAdd(peer)
 	if back = up && !k.up; back {
-		*k = link{wasUp: true, distance: k.distance, announced: k.announced, answers: k.answers, heardAt: k.heardAt}
+		*k = link{wasUp: true, distance: k.distance, announced: k.announced, answers: k.answers, heardAt: k.heardAt, stalledAt: k.stalledAt}
 	}
 	changed = k.up != up || back
 	k.up = up
@@ -183,7 +184,11 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.peers[peer]
-	if k == nil || k.answers != answers {
+	if k == nil {
+		return
+	}
+	k.stalledAt = now
+	if k.answers != answers {
 		return
 	}
 	if now.Before(k.shutUntil) && !k.probe {

@@ -52,7 +52,7 @@ func (b *Balancer) MarkPeerSeen(peer string, now time.Time) (canSkip bool) {
 	if link := b.links.peers[peer]; link != nil {
 		link.recordAt = now
 		if link.up {
-			link.heardAt = now
+			link.noteHeard(now)
 		}
 	}
 	return b.totals.waiting.Load() == 0

@@ -193,6 +193,19 @@ func (r stallRig) startRequests(t *testing.T, timeout time.Duration, kinds ...st
 	return stops
 }
 
+// startConnections opens TCP connections through the door, and sends a line on each.
+func (r stallRig) startConnections(t *testing.T) (stop func() []outcome) {
+	return sendEvenly(t, func() error {
+		conn, err := r.DialContext(t.Context(), "tcp", net.JoinHostPort(r.door.IP, "4000"))
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = exchangeLine(conn, patience)
+		return err
+	})
+}
+
 // expectServed checks that no request has failed that began after from, and returns the longest time that one of those took.
 func expectServed(t *testing.T, kind string, all []outcome, fault, from time.Time) (slowest time.Duration) {
 	t.Helper()
@@ -228,6 +241,7 @@ func (r stallRig) checkStall(t *testing.T, s stall, length time.Duration) {
 	r.awaitCalm(t)
 	idle, busy := r.holdConns(t), r.holdConns(t)
 	stops := r.startRequests(t, patience, "GET /spread", "POST /spread", "GET /only", "POST /only")
+	stops["new connection"] = r.startConnections(t)
 	s.begin(r.victim)
 	begun := time.Now()
 	var checks sync.WaitGroup
@@ -268,6 +282,30 @@ func (r stallRig) checkStalls(t *testing.T) {
 	}
 }
 
+// checkDoorStall stops the door while it waits for the victim to take connections. Their time is over when it wakes up.
+func (r stallRig) checkDoorStall(t *testing.T) {
+	const (
+		offerTime = 200 * time.Millisecond // shorter than the door's limit for an answer
+		length    = 7 * time.Second
+	)
+	r.awaitCalm(t)
+	stops := r.startRequests(t, patience, "GET /only", "POST /only")
+	stops["new connection"] = r.startConnections(t)
+	door, victim := r.door.Inner(), r.victim.Inner()
+	begun := time.Now()
+	err := syscall.Kill(victim, syscall.SIGSTOP)
+	time.Sleep(offerTime)
+	err = errors.Join(err, syscall.Kill(door, syscall.SIGSTOP), syscall.Kill(victim, syscall.SIGCONT))
+	time.Sleep(length)
+	err = errors.Join(err, syscall.Kill(door, syscall.SIGCONT))
+	if err != nil {
+		t.Error(err)
+	}
+	for kind, stop := range stops {
+		expectServed(t, kind, stop(), begun, time.Time{})
+	}
+}
+
 func (r stallRig) checkLongCut(t *testing.T) {
 	r.awaitCalm(t)
 	held := r.holdConns(t)
@@ -301,6 +339,7 @@ func TestStallOfOneOfThreeServers(t *testing.T) {
 	suite.AloneIfTimed(t)
 	r := newStallRig(t, 3)
 	r.checkStalls(t)
+	t.Run("door", r.checkDoorStall)
 	if suite.Full() {
 		t.Run("long cut", r.checkLongCut)
 	}
