@@ -59,6 +59,9 @@ func (a *Attempt) restartWait(now time.Time) {
 
 func (a *Attempt) isInLine() bool { return a.queue != nil && a.lane == &a.queue.line }
 
+// hasQueueTimeout reports whether Deadline is that of the connection queue.
+func (a *Attempt) hasQueueTimeout() bool { return a.Queued && !a.gated }
+
 // pickSummary is what a pick has found out that decides where and how long its client waits.
 type pickSummary struct {
 	now       time.Time
@@ -122,7 +125,11 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		claim, err = p.pick(&info)
 	}
 	pick := p.summarizePick(&p.view)
+	waitsLonger := starting || p.waitsOutStall(a, &info)
 	if err == nil {
+		if waitsLonger && !a.hasQueueTimeout() { // an offer is withdrawn at the deadline
+			a.Deadline = now.Add(ReadyTimeout)
+		}
 		if a.isInLine() {
 			a.queue.policy.notePlaced(&pick)
 		}
@@ -134,7 +141,6 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		a.restartWait(now)
 	}
 	a.lacksWorker = errors.Is(err, ErrNoTarget) && !a.isInLine()
-	waitsLonger := starting || (errors.Is(err, ErrNoTarget) && p.waitsOutStall(a, now))
 	step := p.planWait(a, &pick, err, waitsLonger)
 	if info.Subject != nil && errors.Is(err, ErrFull) {
 		p.queues.noteWait(now)

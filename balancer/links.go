@@ -32,7 +32,7 @@ type link struct {
 	answers   uint64        // how often it has answered (count)
 	recordAt  time.Time     // when its last load record came
 	heardAt   time.Time     // the same while the link was up; gossip brings records also while it is down
-	stalledAt time.Time     // when it last missed a time limit, or was heard after a gap
+	stalledAt time.Time     // when it last missed a time limit and answered nobody, or was heard after a gap
 }
 
 // shut tells that the peer is ejected at now.
@@ -184,13 +184,10 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.peers[peer]
-	if k == nil {
+	if k == nil || k.answers != answers {
 		return
 	}
 	k.stalledAt = now
-	if k.answers != answers {
-		return
-	}
 	if now.Before(k.shutUntil) && !k.probe {
 		return
 	}

@@ -31,11 +31,12 @@ func (l *links) isStalled(peer string, now time.Time) bool {
 
 // waitsOutStall reports whether a client waits beyond its deadline, because a stall has kept it from a peer with ready workers. The stall
 // may have been this node's own, which neither gossip nor the peer's kernel shows.
-func (p *Picker) waitsOutStall(a *Attempt, now time.Time) bool {
-	if a.Forwarded || now.Before(a.Deadline) {
+func (p *Picker) waitsOutStall(a *Attempt, info *PickInfo) bool {
+	now := info.Now
+	if now.Before(a.Deadline) || now.Sub(a.ArrivedAt) >= ReadyTimeout+stallTimeout {
 		return false
 	}
-	if now.Sub(a.ArrivedAt) >= ReadyTimeout+stallTimeout {
+	if a.Forwarded || a.hasQueueTimeout() || info.LocalOnly {
 		return false
 	}
 	for name, peer := range p.peers.byName {

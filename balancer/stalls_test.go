@@ -16,7 +16,7 @@ func TestClientWaitsOutAStallOfItsOnlyServer(t *testing.T) {
 	}{
 		"the peer refuses":              {1, refused, 0, ReadyTimeout},
 		"it misses every time limit":    {1, missed, 0, ReadyTimeout + stallTimeout},
-		"it refuses after a stall":      {1, refused, 4 * time.Second, 4*time.Second + ReadyTimeout},
+		"it refuses after a stall":      {1, refused, 4 * time.Second, 2 * ReadyTimeout},
 		"it stays silent":               {1, missed, forever, stallTimeout},
 		"it is silent, without workers": {0, missed, forever, ReadyTimeout},
 	} {
@@ -60,5 +60,56 @@ func TestClientIsOfferedAgainAfterThisNodeStoodStill(t *testing.T) {
 		w.Tried = []string{"b"}
 		r.waitsOn(w, ErrNoTarget)
 		r.gets(w, "b")
+	}
+}
+
+// An offer is withdrawn at the client's deadline, so a worker that needs a moment would never get a client that has waited longer.
+func TestOfferAfterALongWaitHasItsFullTime(t *testing.T) {
+	for _, isWorkerComing := range []bool{false, true} {
+		r := newRig(t)
+		r.b.SetLink("b", true)
+		if !isWorkerComing {
+			r.b.MarkPeerSeen("b", r.n)
+		}
+		w := r.newWaiter(PickInfo{})
+		w.comes = isWorkerComing
+		r.waitsOn(w, ErrNoTarget)
+		r.n = r.n.Add(8 * time.Second)
+		r.p.SetReport("b", Report{Ready: 1}, r.n)
+		r.gets(w, "b")
+		if left := w.Deadline.Sub(r.n); left != ReadyTimeout {
+			t.Errorf("worker coming %v: the offer has %v, want %v", isWorkerComing, left, ReadyTimeout)
+		}
+	}
+}
+
+func TestWhoDoesNotWaitOutAStall(t *testing.T) {
+	for name, prepare := range map[string]func(*waiter){
+		"a client of the queue has its timeout": func(w *waiter) { w.Queued = true },
+		"a client that cannot leave":            func(w *waiter) { w.info.LocalOnly = true },
+	} {
+		r := newRig(t)
+		r.peer("b")
+		r.b.MarkPeerSeen("b", r.n)
+		w := r.newWaiter(PickInfo{})
+		w.Tried = []string{"b"}
+		prepare(w)
+		r.n = w.Deadline
+		if step := r.next(w); step.Err == nil || step.ShouldWait() {
+			t.Errorf("%s: got %+v, want a refusal", name, step)
+		}
+	}
+}
+
+// Under overload, longer waits would only add to the load.
+func TestPeerThatAnswersOthersHasNotStalled(t *testing.T) {
+	r := newRig(t)
+	r.peer("b")
+	r.b.MarkPeerSeen("b", r.n)
+	late, answered := r.must(PickInfo{}, "b"), r.must(PickInfo{}, "b")
+	answered.Taken()
+	late.Done(DoneInfo{Now: r.n, Failed: true})
+	if r.b.links.isStalled("b", r.n) {
+		t.Error("the peer counts as stalled")
 	}
 }
