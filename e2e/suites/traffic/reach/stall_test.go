@@ -306,6 +306,25 @@ func (r stallRig) checkDoorStall(t *testing.T) {
 	}
 }
 
+// checkWorkerStall stops only a worker, for longer than Node.js keeps an idle connection.
+func (r stallRig) checkWorkerStall(t *testing.T) {
+	const length = 7 * time.Second
+	r.awaitCalm(t)
+	answer, err := lab.Get(r.Client(true), r.door.URL(80, "/only"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	begun := time.Now()
+	err = syscall.Kill(answer.PID, syscall.SIGSTOP)
+	stops := r.startRequests(t, patience, "POST /only")
+	time.Sleep(length)
+	err = errors.Join(err, syscall.Kill(answer.PID, syscall.SIGCONT))
+	if err != nil {
+		t.Error(err)
+	}
+	expectServed(t, "POST /only", stops["POST /only"](), begun, time.Time{})
+}
+
 func (r stallRig) checkLongCut(t *testing.T) {
 	r.awaitCalm(t)
 	held := r.holdConns(t)
@@ -340,6 +359,7 @@ func TestStallOfOneOfThreeServers(t *testing.T) {
 	r := newStallRig(t, 3)
 	r.checkStalls(t)
 	t.Run("door", r.checkDoorStall)
+	t.Run("worker", r.checkWorkerStall)
 	if suite.Full() {
 		t.Run("long cut", r.checkLongCut)
 	}

@@ -189,3 +189,27 @@ func TestSocketOfAnEarlierRequestStillWorks(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// After a block, Node runs its timers before it reads. The request that has come meanwhile may be a POST, which nobody can repeat.
+func TestRequestOutlastsABlockBeyondTheKeepAliveTime(t *testing.T) {
+	got := askInTurn(t, `
+		const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200); // Node adds a second to the time
+		const server = require('http').createServer((q, r) => {
+			if (q.url === '/0') r.on('finish', () => setImmediate(block));
+			r.end(q.url);
+		}).listen(3000, '0.0.0.0');
+		server.keepAliveTimeout = 1;
+	`, "198.51.100.7:1", "203.0.113.9:3")
+	if got != "/1" {
+		t.Errorf("got %q, want the second response", got)
+	}
+}
+
+func TestTimeoutOfAResponseStillFires(t *testing.T) {
+	got := askInTurn(t, `
+		require('http').createServer((q, r) => r.setTimeout(10, () => r.end('late'))).listen(3000, '0.0.0.0');
+	`, "198.51.100.7:1", "203.0.113.9:3")
+	if got != "late" {
+		t.Errorf("got %q, want the response of the timeout", got)
+	}
+}

@@ -85,6 +85,11 @@ function keepClient(request, socket) {
   if (socket._httpMessage) lendSocket(socket._httpMessage, request, socket);
 }
 
+// meshnode closes an idle connection itself. After a stall, Node's timer would close it with the next request unread.
+function timeOutUnlessIdle() {
+  if (this._httpMessage) Object.getPrototypeOf(this)._onTimeout.call(this);
+}
+
 function onStart({ request, socket }) {
   const handle = socket._handle;
   const last = handle ? handle[shared] : undefined;
@@ -95,7 +100,8 @@ function onStart({ request, socket }) {
     if (owed.push({ socket, written: socket.bytesWritten }) === 1) setImmediate(giveReceipts);
   }
   removeHeader(request);
-  if (last.request !== null) keepClient(last.request, socket);
+  if (last.request === null) socket._onTimeout = timeOutUnlessIdle;
+  else keepClient(last.request, socket);
   last.request = request;
   // Frameworks ask the socket whether the client speaks TLS, unless they trust the address that it has as a proxy's.
   socket.encrypted = request.headers['x-forwarded-proto'] === 'https' || undefined;
