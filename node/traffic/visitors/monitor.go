@@ -114,6 +114,7 @@ func (m *Monitor) runRound(ctx context.Context) {
 		(hearsNoPeer && f.toScore() > 0) {
 		asked = m.askPeers(ctx, f.toScore())
 	}
+	f.isUnprobed = isUnprobed && len(m.probed) > 0
 	f.hasLostLink = before.isJudged && isUnprobed && hasLostLink(view.Node, asked)
 	next.report.Score, next.hasLostLink, next.isIsolated = f.toScore(), f.hasLostLink, f.isIsolated
 	var others []uint32

@@ -19,7 +19,8 @@ const (
 // facts are what a server knows of itself.
 type facts struct {
 	isStopping, isDrained bool
-	hasLostLink           bool
+	isUnprobed            bool   // the cluster has a DNS name, and no probe comes in
+	hasLostLink           bool   // and a peer confirms that
 	penalty               uint16 // of its reach
 	isFull                bool   // it has lately refused connections at its limit; the penalty includes that
 	isOnProbation         bool
@@ -89,6 +90,7 @@ func (j *judge) decide(f facts, others []uint32, now time.Time) string {
 		j.recordFault(reason, now)
 	case f.isIsolated: // no other server has told it so, but none names it
 		j.recordFault(api.VisitorsCutOff, now)
+	case f.isUnprobed && j.fault == api.VisitorsNoLink: // the outage goes on, although no peer confirms it at the moment
 	default:
 		j.isFaulty = false
 	}

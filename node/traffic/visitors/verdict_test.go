@@ -64,13 +64,14 @@ func TestOnlyPlannedWorkCountsAtOnce(t *testing.T) {
 	}
 }
 
-// judgeSeconds has a server go through one state a second: '.' is well, 'c' cut off, 'l' without its public link, 'i' isolated, and 'a'
-// well while the others are gone. The result has an 'x' for each second in which it gets no visitors.
+// judgeSeconds has a server go through one state a second: '.' is well, 'c' cut off, 'l' without its public link, 'u' the same while no
+// peer confirms it, 'i' isolated, and 'a' well while the others are gone. The result has an 'x' for each second without visitors.
 func judgeSeconds(states string) (verdicts string) {
 	j, start := judge{wasWell: true}, time.Unix(1_000_000, 0)
 	for second, state := range states {
 		now, others := start.Add(time.Duration(second)*time.Second), []uint32{0}
 		f := facts{hasLostLink: state == 'l', isIsolated: state == 'i', isOnProbation: j.isOnProbation(now)}
+		f.isUnprobed = state == 'l' || state == 'u'
 		if state == 'c' {
 			f.penalty = address.MinorityPenalty
 		}
@@ -94,6 +95,7 @@ func TestFlappingServerStaysOut(t *testing.T) {
 		"both networks":            {"iiii...iiii...", "....xxx....xxx"},
 		"one fault":                {"ccccc" + n(".", 11), "..." + n("x", 11) + ".."},
 		"a second one":             {"l" + n(".", 19) + "l" + n(".", 61), n("x", 10) + n(".", 10) + n("x", 60) + ".."},
+		"a witness stalls":         {"luul" + n(".", 11), n("x", 13) + ".."},
 		"one much later":           {"l" + n(".", 609) + "l" + n(".", 11), n("x", 10) + n(".", 600) + n("x", 10) + ".."},
 		"the others are lost":      {"l..aaa", "xxx..."},
 	} {
