@@ -306,23 +306,27 @@ func (r stallRig) checkDoorStall(t *testing.T) {
 	}
 }
 
-// checkWorkerStall stops only a worker, for longer than Node.js keeps an idle connection.
+// checkWorkerStall sends a POST on the kept connection to a worker that stands still for longer than Node.js keeps an idle one.
 func (r stallRig) checkWorkerStall(t *testing.T) {
 	const length = 7 * time.Second
 	r.awaitCalm(t)
-	answer, err := lab.Get(r.Client(true), r.door.URL(80, "/only"))
+	client, url := r.Client(true), r.door.URL(80, "/only")
+	client.Timeout = patience
+	answer, err := lab.Get(client, url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	begun := time.Now()
 	err = syscall.Kill(answer.PID, syscall.SIGSTOP)
-	stops := r.startRequests(t, patience, "POST /only")
-	time.Sleep(length)
-	err = errors.Join(err, syscall.Kill(answer.PID, syscall.SIGCONT))
+	if err != nil {
+		t.Fatal(err)
+	}
+	woken := make(chan error)
+	time.AfterFunc(length, func() { woken <- syscall.Kill(answer.PID, syscall.SIGCONT) })
+	_, err = lab.Post(client, url, "an order")
+	err = errors.Join(err, <-woken)
 	if err != nil {
 		t.Error(err)
 	}
-	expectServed(t, "POST /only", stops["POST /only"](), begun, time.Time{})
 }
 
 func (r stallRig) checkLongCut(t *testing.T) {
