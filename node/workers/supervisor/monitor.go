@@ -99,11 +99,13 @@ func (m *monitor) evaluateWorkers(now time.Time) (all []policy.Candidate) {
 			reportIfStopped(p)
 			v := checkHealth(p, workers, now)
 			if !isLate {
-				if hang := checkHang(p); hang.Unfit != "" {
+				hang := checkHang(p)
+				if hang.Unfit != "" {
 					hang.Replace = cmp.Or(hang.Replace, v.Replace)
 					v = hang
 				}
 				routeByVerdict(p, v)
+				p.routing.isBlocked.Store(hang.Unfit != "")
 			}
 			if v.Replace != "" && p.spareInspected(now) {
 				v.Replace, v.IsUrgent = "", false

@@ -20,6 +20,18 @@ type routingState struct {
 
 	unfitReason atomic.Pointer[string] // why the worker is unhealthy, for its Status
 	overdue     atomic.Bool            // the next heartbeat must wake the heartbeatChecker
+	isBlocked   atomic.Bool            // it is unhealthy because of its event loop
+}
+
+// hasBlockedWorker reports whether the event loop of a serving worker is blocked. That worker soon runs again, or is replaced.
+func hasBlockedWorker(slots []*slot) bool {
+	for _, sl := range slots {
+		p := sl.serving.Load()
+		if p != nil && p.routing.isBlocked.Load() {
+			return true
+		}
+	}
+	return false
 }
 
 // addToRouting routes the worker as soon as nothing suspends it. It returns false if the worker was already removed.

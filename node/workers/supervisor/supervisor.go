@@ -358,7 +358,11 @@ func (s *Supervisor) Poke() { s.poke() }
 
 // Coming reports whether a worker of the app is being started or replaced here, or recovers: clients may wait for it.
 func (s *Supervisor) Coming(app string) bool {
-	return s.hasStartingWorker(app) || hasRecentStandby(s.listSlots(app))
+	if s.hasStartingWorker(app) {
+		return true
+	}
+	slots := s.listSlots(app)
+	return hasRecentStandby(slots) || hasBlockedWorker(slots)
 }
 
 // Releases returns the releases of an app that have or are about to have a worker here, also one that drains.

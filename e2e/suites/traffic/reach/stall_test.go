@@ -306,27 +306,24 @@ func (r stallRig) checkDoorStall(t *testing.T) {
 	}
 }
 
-// checkWorkerStall sends a POST on the kept connection to a worker that stands still for longer than Node.js keeps an idle one.
+// checkWorkerStall stops only a worker, for longer than Node.js keeps an idle connection. The first POST goes out on such a connection.
+// Later ones find the worker taken out of the routing.
 func (r stallRig) checkWorkerStall(t *testing.T) {
 	const length = 7 * time.Second
 	r.awaitCalm(t)
-	client, url := r.Client(true), r.door.URL(80, "/only")
-	client.Timeout = patience
-	answer, err := lab.Get(client, url)
+	answer, err := lab.Get(r.Client(true), r.door.URL(80, "/only"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	begun := time.Now()
 	err = syscall.Kill(answer.PID, syscall.SIGSTOP)
-	if err != nil {
-		t.Fatal(err)
-	}
-	woken := make(chan error)
-	time.AfterFunc(length, func() { woken <- syscall.Kill(answer.PID, syscall.SIGCONT) })
-	_, err = lab.Post(client, url, "an order")
-	err = errors.Join(err, <-woken)
+	stops := r.startRequests(t, patience, "POST /only")
+	time.Sleep(length)
+	err = errors.Join(err, syscall.Kill(answer.PID, syscall.SIGCONT))
 	if err != nil {
 		t.Error(err)
 	}
+	expectServed(t, "POST /only", stops["POST /only"](), begun, time.Time{})
 }
 
 func (r stallRig) checkLongCut(t *testing.T) {
