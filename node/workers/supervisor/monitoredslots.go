@@ -108,3 +108,12 @@ func (s *Supervisor) hasStartingWorker(app string) bool {
 	}
 	return false
 }
+
+// Coming reports whether a worker of the app is being started or replaced here, or recovers: clients may wait for it.
+func (s *Supervisor) Coming(app string) bool {
+	if s.hasStartingWorker(app) {
+		return true
+	}
+	slots := s.listSlots(app)
+	return hasRecentStandby(slots) || hasBlockedWorker(slots)
+}

@@ -356,15 +356,6 @@ func (s *Supervisor) Runs(app string) bool {
 // Poke has whoever plans look again.
 func (s *Supervisor) Poke() { s.poke() }
 
-// Coming reports whether a worker of the app is being started or replaced here, or recovers: clients may wait for it.
-func (s *Supervisor) Coming(app string) bool {
-	if s.hasStartingWorker(app) {
-		return true
-	}
-	slots := s.listSlots(app)
-	return hasRecentStandby(slots) || hasBlockedWorker(slots)
-}
-
 // Releases returns the releases of an app that have or are about to have a worker here, also one that drains.
 func (s *Supervisor) Releases(app string) (out []uint64) {
 	for _, sl := range s.listSlots(app) {
