@@ -294,9 +294,9 @@ func (r stallRig) checkDoorStall(t *testing.T) {
 	door, victim := r.door.Inner(), r.victim.Inner()
 	begun := time.Now()
 	err := syscall.Kill(victim, syscall.SIGSTOP)
-	time.Sleep(offerTime)
+	time.Sleep(offerTime) // the first part of the fault, in which the door sends some offers that stay open
 	err = errors.Join(err, syscall.Kill(door, syscall.SIGSTOP), syscall.Kill(victim, syscall.SIGCONT))
-	time.Sleep(length)
+	time.Sleep(length) // the fault itself: longer than a client's 5 s, and within the promised 8 s
 	err = errors.Join(err, syscall.Kill(door, syscall.SIGCONT))
 	if err != nil {
 		t.Error(err)
@@ -318,7 +318,7 @@ func (r stallRig) checkWorkerStall(t *testing.T) {
 	begun := time.Now()
 	err = syscall.Kill(answer.PID, syscall.SIGSTOP)
 	stops := r.startRequests(t, patience, "POST /only")
-	time.Sleep(length)
+	time.Sleep(length) // the fault itself: Node.js closes after 6 s, and a hung worker is replaced after 10 s
 	err = errors.Join(err, syscall.Kill(answer.PID, syscall.SIGCONT))
 	if err != nil {
 		t.Error(err)
