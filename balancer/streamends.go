@@ -162,7 +162,7 @@ func (m *streamManager) findMeanUtilization() float64 {
 		case r.Hung || peer.failures.suspect:
 		case r.Streams.IsKnown:
 			sum, workers = sum+r.Streams.Utilization*float64(r.Streams.Workers), workers+r.Streams.Workers
-		case r.Long < r.Ready: // otherwise it may be an older version, whose streams are not known
+		case r.Long < r.Ready: // otherwise it may have streams for which its record had no room
 			workers += r.Ready
 		}
 	}

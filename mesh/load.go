@@ -17,7 +17,7 @@ const (
 	// MaxAppName is the longest app name in a record, in bytes; apps with a longer name are left out.
 	MaxAppName = 512
 
-	// The limits of the compact form, which gossip carries and older releases read.
+	// The limits of the compact form, which gossip carries.
 	compactApps = 64
 	compactName = 63
 )
@@ -151,7 +151,7 @@ func decodeFigures(app string, b []byte) AppLoad {
 }
 
 // compact returns the record with as many apps as its compact form holds. Where some are left out, the apps take turns
-// from record to record, and an app without a name marks the record as partial. Older releases ignore that app.
+// from record to record, and an app without a name marks the record as partial.
 func (l Load) compact() Load {
 	long := func(a AppLoad) bool { return len(a.App) > compactName }
 	if len(l.Apps) <= compactApps && !slices.ContainsFunc(l.Apps, long) {

@@ -157,7 +157,7 @@ func (tr *tracker) gossiped(r received, now time.Time) {
 		return
 	}
 	l := r.load
-	if e.streaming && (l.partial() || len(l.Apps) == 0) { // older releases leave the apps out without a mark
+	if e.streaming && l.partial() {
 		return // the stream brings the whole record
 	}
 	slices.SortFunc(l.Apps, byName)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"meshnode/mesh"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/traffic/address"
 	"meshnode/store/spec"
 )
@@ -31,22 +30,8 @@ func (s sight) canJudge(app *spec.App) bool {
 
 // measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where visitors go.
 func (n *Node) measureReach() address.Reach {
-	seen := n.gatherSight()
-	reach := computeReach(n.cluster.State().Apps, seen)
-	// Unlike Supports, Require lets a server that has restarted during a split rank itself as the others do.
-	if n.cluster.Require(feature.ServedSites, "rank servers by their sites") != nil {
-		reach = matchOldVersion(reach, seen)
-	}
+	reach := computeReach(n.cluster.State().Apps, n.gatherSight())
 	reach.Unserved += n.plane.CountClosedSitePorts()
-	return reach
-}
-
-// matchOldVersion leaves out what an older server does not count. An app that is down everywhere would send all visitors to that server.
-func matchOldVersion(reach address.Reach, seen sight) address.Reach {
-	if seen.sampleSize > 0 && !seen.isMinority {
-		return address.Reach{}
-	}
-	reach.WithoutDatabase, reach.ServesNone, reach.IsMinority = 0, false, false
 	return reach
 }
 

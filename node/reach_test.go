@@ -108,12 +108,3 @@ func TestLargeClusterJudgesTheAppsThatItFollowsInFull(t *testing.T) {
 		}
 	}
 }
-
-func TestLostDatabaseCountsAsOnAnOlderServer(t *testing.T) {
-	const oneImpairedApp = 2
-	seen := seeWorkers("shop", true)
-	got := matchOldVersion(computeReach(newSplitApps("shop shop-db"), seen), seen).Penalty()
-	if got != oneImpairedApp {
-		t.Errorf("got the penalty %#x", got)
-	}
-}

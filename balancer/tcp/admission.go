@@ -45,7 +45,6 @@ var errUntrusted = errors.New("a PROXY protocol header is not believed from this
 
 // enter takes a connection through its app's gate; false means that it was refused or that a goroutine goes on with it.
 func (l *listener) enter(c *conn) bool {
-	l.noteClient(c.client)
 	g := l.s.gates.of(l.app)
 	if !c.pass(g) {
 		return false

@@ -11,8 +11,6 @@ import (
 type CallerRouter interface {
 	// IsShared reports whether local callers of an app's socket may belong to another app. It does not block.
 	IsShared(app string, port uint16) bool
-	// WatchesClients reports whether the node should see an app's connections until one comes from outside. It does not block.
-	WatchesClients(app string, port uint16) bool
 	// RouteCaller returns the listener that serves a connection from this server, or an empty app to refuse it. It may block briefly.
 	RouteCaller(app, key string, caller, local netip.AddrPort) (toApp, toKey string)
 }
@@ -24,29 +22,6 @@ var errUnknownCaller = errors.New("the caller has gone, or this port is closed t
 
 func (l *listener) isShared() bool {
 	return l.s.o.Callers != nil && l.s.o.Callers.IsShared(l.app, l.bound.Port())
-}
-
-// isWatched is true while no worker may accept by itself, because that would hide where the clients come from.
-func (l *listener) isWatched() bool {
-	return l.s.o.Callers != nil && l.outsider.Load() == nil && l.s.o.Callers.WatchesClients(l.app, l.bound.Port())
-}
-
-func (l *listener) noteClient(client netip.AddrPort) {
-	if l.outsider.Load() == nil && !client.Addr().Unmap().IsLoopback() {
-		l.outsider.Store(new(client.Addr().Unmap()))
-	}
-}
-
-// FindOutsider returns a client of the app's sockets that did not come by the loopback, if the node has accepted one.
-// hasUnseen is true if workers have accepted clients by themselves.
-func (ls *ListenerSet) FindOutsider(app string) (client netip.Addr, hasUnseen bool) {
-	for _, l := range ls.listenersOf(app) {
-		if seen := l.outsider.Load(); seen != nil {
-			client = *seen
-		}
-		hasUnseen = hasUnseen || (!l.bound.Addr().IsLoopback() && l.group.hasTaken())
-	}
-	return client, hasUnseen
 }
 
 func (l *listener) needsRouting(fd int, client netip.AddrPort) bool {

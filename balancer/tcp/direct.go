@@ -107,7 +107,7 @@ func (ls *ListenerSet) Steer(app string) {
 	for _, l := range ls.listenersOf(app) {
 		room := all
 		switch {
-		case set.guards(l.key) || l.isHTTP() || l.isShared() || l.isWatched():
+		case set.guards(l.key) || l.isHTTP() || l.isShared():
 			room = 0
 		case l.home.Load():
 			room = p.RoomAtHome(time.Now())

@@ -323,15 +323,3 @@ func refusal() (*ebpf.Program, error) {
 			asm.Return().WithSymbol("out"),
 		}})
 }
-
-// hasTaken reports whether a living worker has ever accepted a connection by itself.
-func (g *group) hasTaken() bool {
-	g.Lock()
-	defer g.Unlock()
-	for _, w := range g.Members {
-		if w.State.taken > 0 {
-			return true
-		}
-	}
-	return false
-}

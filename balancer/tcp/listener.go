@@ -26,8 +26,6 @@ const drainBacklog = 4096
 
 // listener accepts the connections of one address of one app.
 type listener struct {
-	outsider atomic.Pointer[netip.Addr] // the first client that did not come by the loopback
-
 	s      *Server
 	app    string
 	key    string

@@ -36,6 +36,14 @@ func (v *View) Require(f feature.Feature, action string) error {
 	return nil
 }
 
+// RequireFormat is Require for a format of the log, because a server halts at an entry that it cannot read.
+func (v *View) RequireFormat(format int) error {
+	if feature.Oldest.Supports(feature.Feature(format)) {
+		return nil
+	}
+	return v.Require(feature.Feature(format), "store a setting of this command")
+}
+
 // listPeerLevels returns the gossiped level of each peer that is up or expected back.
 func (v *View) listPeerLevels() map[string]feature.Level {
 	levels := make(map[string]feature.Level)

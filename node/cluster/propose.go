@@ -22,6 +22,11 @@ const leaderWaitTimeout = 5 * time.Second
 
 // Propose commits a command through the Raft leader, waiting for one if necessary. It returns once this node has applied the command.
 func (v *View) Propose(ctx context.Context, c fsm.Command) (index uint64, err error) {
+	err = v.RequireFormat(c.Version())
+	if err != nil {
+		return 0, err
+	}
+
 	err = v.WithLeader(ctx, func() (err error) {
 		index, err = v.proposeOnce(ctx, c)
 		return err

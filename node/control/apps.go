@@ -17,7 +17,6 @@ import (
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/evidence"
 	"meshnode/node/previews"
 	"meshnode/node/traffic/dataplane/passwords"
@@ -159,7 +158,8 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 	state := c.cluster.State()
 	old, exists := state.Apps.Lookup(app.Name)
 	if r.Restored == nil || exists {
-		app = state.InheritProtection(app, old).WithDeployMark(false)
+		app = state.InheritProtection(app, old)
+		app.Marks.IsDeploy = false
 	}
 	if r.Restored == nil { // a restore brings back what has run before
 		err = cmp.Or(checkTrustedProxies(app, old), c.credentials.checkCredentials(ctx, app, false, false))
@@ -179,16 +179,6 @@ func (c *appController) prepareApp(ctx context.Context, app, old spec.App, check
 		app = app.WithObserving(false)
 	}
 	app = app.WithFormerServer(old)
-	if len(app.Web.Callers) > 0 {
-		if err := c.cluster.Require(feature.Protection, "read the key callers"); err != nil {
-			return app, err
-		}
-	}
-	if app.Web.Cache {
-		if err := c.cluster.Require(feature.Cache, "read the key cache"); err != nil {
-			return app, err
-		}
-	}
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
@@ -355,4 +345,17 @@ func parseWorkerCount(current int, target string) (int, error) {
 func (c *appController) handleUnchangedSecrets(_ context.Context, r api.Request, in api.KeptRequest) (api.KeptAnswer, error) {
 	app := c.cluster.State().Apps.Get(r.App)
 	return api.KeptAnswer{Names: append(c.keys.Kept(app, in.Values), passwords.ListUnchanged(app, in.Values)...)}, nil
+}
+
+// checkTrustedProxies refuses settings that would let any client claim an address.
+func checkTrustedProxies(app, old spec.App) error {
+	trustsAll := func(a spec.App) bool { return len(a.Clients.ProxyProtocol) > 0 && len(a.Clients.TrustedProxies) == 0 }
+	if trustsAll(app) &&
+		!app.Stopped &&
+		(!trustsAll(old) || app.Bundle.Name != old.Bundle.Name) {
+		return api.Errorf(api.CodeInvalid,
+			"name the load balancer's network: trusted_proxies in the app file, or -trusted-proxy 10.0.0.0/8",
+			"%s: with proxy_protocol alone, anybody who reaches the port could claim any address", app.Name)
+	}
+	return nil
 }

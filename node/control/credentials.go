@@ -11,7 +11,6 @@ import (
 	"meshnode/node/cluster/join"
 	"meshnode/node/databases"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
@@ -31,7 +30,7 @@ func (c *credentialChecker) readSettingsFiles(ctx context.Context, app spec.App)
 		return map[string][]byte{}, nil
 	}
 	isWanted := func(name string) bool {
-		return secrets.IsEnvFile(name, app.Command) || secrets.IsStageFile(name, app.Stage()) || secrets.IsSettingsFile(name)
+		return secrets.IsEnvFile(name, app.Command) || secrets.IsStageFile(name, app.Stage) || secrets.IsSettingsFile(name)
 	}
 	files, err := assets.ReadFiles(ctx, c.files.NewChunkReader(), app.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
 	if err != nil {
@@ -101,7 +100,7 @@ func (c *credentialChecker) findOwnURL(ctx context.Context, project, variable st
 		}
 		for _, name := range slices.Sorted(maps.Keys(files)) {
 			if !secrets.IsSettingsFile(name) && secrets.ParseEnvFile(files[name])[variable] != "" {
-				return name, c.cluster.Require(feature.UnusedDatabases, "leave the apps with the "+variable+" of "+name)
+				return name, nil
 			}
 		}
 	}

@@ -3,13 +3,13 @@ package control
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/secrets"
 	"meshnode/store/fsm"
@@ -49,7 +49,7 @@ func (c *appController) handleDelete(ctx context.Context, r api.Request, _ api.N
 func (c *appController) handlePurge(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
 	state := c.cluster.State()
 	changed := api.Change{App: r.App, Index: state.Index, Goal: api.GoalDeleted}
-	_, isKept := state.Secrets[spec.DeletedPrefix+r.App]
+	isKept := c.deletedRecord(r.App).Version(state) != 0
 	if state.Apps.Has(r.App) || !isKept {
 		app, err := c.findDeletable(r.App)
 		if err != nil {
@@ -60,7 +60,7 @@ func (c *appController) handlePurge(ctx context.Context, r api.Request, _ api.No
 			return api.Change{}, err
 		}
 	}
-	return changed, c.storeDeleted(ctx, r.App, "")
+	return changed, c.deletedRecord(r.App).Put(ctx, deletedApp{})
 }
 
 func (c *appController) findDeletable(name string) (spec.App, error) {
@@ -88,65 +88,46 @@ func (c *appController) deleteApp(ctx context.Context, app spec.App) (api.Change
 func (c *appController) keepSecrets(ctx context.Context, app spec.App) ([]string, error) {
 	opened, _ := c.keys.Secrets(app) // what does not open is lost already
 	if len(opened) == 0 || app.IsPreview() {
-		return nil, c.storeDeleted(ctx, app.Name, "")
+		return nil, c.deletedRecord(app.Name).Put(ctx, deletedApp{})
 	}
 	kept := deletedApp{Project: app.ProjectName(), Folder: cmp.Or(app.Bundle.Project, app.Dir), Secrets: secrets.ParseEnviron(opened),
-		Origins: c.cluster.State().Sources[app.ProjectName()].Origins.With(c.findOrigin(ctx, app)), Overrides: app.Overrides()}
-	text, err := json.Marshal(kept)
-	if err != nil {
-		return nil, err
-	}
-	sealed := c.keys.SealShared(spec.DeletedPrefix+app.Name, string(text))
-	if len(sealed) > spec.MaxSecretBytes {
+		Origins: c.cluster.State().Sources[app.ProjectName()].Origins.With(c.findOrigin(ctx, app)), Overrides: app.Overrides}
+
+	err := c.deletedRecord(app.Name).Put(ctx, kept)
+	if errors.Is(err, sealed.ErrTooLarge) {
 		return nil, api.Errorf(api.CodeConflict, "stop it instead, or add -secrets",
 			"nothing was changed: the secrets of %s are too large to be kept without it", app.Name)
 	}
+	if err != nil {
+		return nil, err
+	}
+
 	c.dropOldestDeleted(ctx)
-	return slices.Sorted(maps.Keys(kept.Secrets)), c.storeDeleted(ctx, app.Name, sealed)
+	return slices.Sorted(maps.Keys(kept.Secrets)), nil
 }
 
-// storeDeleted replaces the record of a deleted app. An empty text removes it.
-func (c *appController) storeDeleted(ctx context.Context, app, sealed string) error {
-	secret := fsm.Secret{Name: spec.DeletedPrefix + app, Text: sealed, PrevModified: fsm.Any, Time: time.Now().Unix()}
-	if c.cluster.State().Secrets[secret.Name].Text == sealed {
-		return nil
-	}
-	_, err := c.cluster.Propose(ctx, fsm.Command{Secret: &secret})
-	return err
+func (c *appController) deletedRecord(app string) sealed.Record[deletedApp] {
+	return sealed.New[deletedApp](sealed.Store{Config: c.cluster, Keys: c.keys}, spec.DeletedPrefix+app)
 }
 
-func (c *appController) loadDeleted(app string) (kept deletedApp, isKept bool) {
-	name := spec.DeletedPrefix + app
-	secret, isKept := c.cluster.State().Secrets[name]
-	if !isKept || c.keys == nil {
-		return kept, false
-	}
-	text, err := c.keys.OpenShared(name, secret.Text)
-	return kept, err == nil && json.Unmarshal([]byte(text), &kept) == nil
-}
-
-// dropOldestDeleted makes room for another record. Those of projects with data or a database stay.
+// dropOldestDeleted keeps the records within their limit. Those of projects with data or a database stay.
 func (c *appController) dropOldestDeleted(ctx context.Context) {
 	state := c.cluster.State()
 	var apps []string
-	for name := range state.Secrets {
-		app, isDeleted := strings.CutPrefix(name, spec.DeletedPrefix)
-		if !isDeleted {
-			continue
-		}
-		kept, _ := c.loadDeleted(app)
+	for _, app := range sealed.List(state, spec.DeletedPrefix) {
+		kept, _ := c.deletedRecord(app).Load(state) // one that does not open protects nothing
 		if len(state.Data[kept.Folder])+len(state.ListEngines(kept.Project)) == 0 {
 			apps = append(apps, app)
 		}
 	}
-	if len(apps) < maxDeletedApps {
+	if len(apps) <= maxDeletedApps {
 		return
 	}
 	oldest := slices.MinFunc(apps, func(a, b string) int {
-		return cmp.Compare(state.Secrets[spec.DeletedPrefix+a].Modified, state.Secrets[spec.DeletedPrefix+b].Modified)
+		return cmp.Compare(c.deletedRecord(a).Version(state), c.deletedRecord(b).Version(state))
 	})
 	api.Note(ctx, "dropped_secrets", oldest)
-	err := c.storeDeleted(ctx, oldest, "")
+	err := c.deletedRecord(oldest).Delete(ctx, state)
 	c.log.Warn("the secrets of the oldest deleted app make room", "app", oldest, "err", err)
 }
 
@@ -169,8 +150,8 @@ func (c *appController) isSuccessor(ctx context.Context, app spec.App, project s
 
 // restoreSecrets gives a new app the secrets that it had when it was deleted, unless it sets them itself. The notes say so.
 func (c *appController) restoreSecrets(ctx context.Context, app spec.App, project string) (_ spec.App, notes []string) {
-	kept, isKept := c.loadDeleted(app.Name)
-	if !isKept ||
+	kept, _ := c.deletedRecord(app.Name).Load(c.cluster.State()) // what does not open is lost already
+	if len(kept.Secrets) == 0 ||
 		app.IsPreview() ||
 		c.cluster.State().Apps.Has(app.Name) ||
 		!c.isSuccessor(ctx, app, project, kept) {

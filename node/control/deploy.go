@@ -63,13 +63,16 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 	if err != nil {
 		return api.Deployment{}, err
 	}
+	converted, err := c.convertProject(ctx, in, r.Apps, state)
+	if err != nil {
+		return api.Deployment{}, err
+	}
 	out, err := c.commitDeploy(ctx, r, state, reports)
 	if err != nil {
 		return out, err
 	}
 	d, _ := c.cluster.State().Deployment(out.ID)
-	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state),
-		deployment.ListConversionNotes(r.Apps, state))
+	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state), converted)
 	if err := c.recordSource(ctx, owner.Project, in.Source); err != nil { // not fatal: the uploaded files also name their origin
 		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
 	}
@@ -105,7 +108,8 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 			Switches: (app.Stopped && slices.Contains(replaced, app.Name)) ||
 				(app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped)}
 		old := state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name))
-		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old).WithDeployMark(in.Source != nil), old, checkedBundles)
+		app.Marks.IsDeploy = in.Source != nil
+		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old), old, checkedBundles)
 		if err == nil && !w.Switches {
 			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state),
 				checkTrustedProxies(w.App, old))
@@ -116,9 +120,6 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 			w.App, w.SkipReason = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
 		}
 		wanted = append(wanted, w)
-	}
-	if in.Source != nil { // a deploy of files, and not a change of some setting
-		c.convertProject(ctx, wanted, in.Renamed, state)
 	}
 	return wanted, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -111,12 +110,8 @@ func (c hostController) propose(ctx context.Context, change fsm.ChangeHosts) err
 			return api.Errorf(api.CodeInvalid, "", "%s", err)
 		}
 	}
-	err := c.cluster.Require(feature.AddedHosts, "serve added hosts")
-	if err != nil {
-		return err
-	}
 	change.Project, change.Time = api.CallerOf(ctx).Project, time.Now().Unix()
-	_, err = c.cluster.Propose(ctx, fsm.Command{Hosts: &change})
+	_, err := c.cluster.Propose(ctx, fsm.Command{Hosts: &change})
 	refusal, isRefusal := errors.AsType[*api.Error](err)
 	if isRefusal && refusal.Reason == api.ReasonHostTaken && change.Project != "" {
 		return hideOwner(c.cluster.State(), change)

@@ -20,7 +20,7 @@ import (
 // The undoing of a change of settings restores all of them.
 func (c *appController) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (
 	_ spec.App, kept []string, err error) {
-	if restored.Bundle.Name == current.Bundle.Name && !current.HasDeployMark() {
+	if restored.Bundle.Name == current.Bundle.Name && !current.Marks.IsDeploy {
 		return restored, nil, nil
 	}
 	restored, err = c.adoptBundledFiles(ctx, restored, current)
@@ -46,7 +46,7 @@ func (c *appController) keepSecurity(ctx context.Context, restored, current spec
 
 // keepSetting gives app a setting of current, which is an override if it is one there.
 func keepSetting(app spec.App, key string, current spec.App) spec.App {
-	return app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides(), key))
+	return app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides, key))
 }
 
 // adoptBundledFiles makes secrets of the env files that an older release has among its files, if they are secrets now.
@@ -137,7 +137,7 @@ func (c *appController) keepProjectSecurity(ctx context.Context, wanted []deploy
 ) {
 	for i, w := range wanted {
 		current := state.Apps.Get(w.App.Name)
-		if successor, exists := state.Apps.Lookup(current.Saved().ReplacedBy); exists && !w.App.Stopped {
+		if successor, exists := state.Apps.Lookup(current.ReplacedBy); exists && !w.App.Stopped {
 			current = successor
 		}
 		var kept []string

@@ -26,6 +26,16 @@ func TestHowServersThatAreDownCount(t *testing.T) {
 	})
 }
 
+func TestOnlyANewerFormatWaitsForAllServers(t *testing.T) {
+	withServer(t, func(t *testing.T, f fixture) {
+		f.setOthers(mesh.Member{Name: "a", Status: mesh.Failed, Level: int(feature.Oldest - 1)})
+		must(t, f.cluster.RequireFormat(int(feature.Oldest)))
+
+		f.setOthers(mesh.Member{Name: "a", Status: mesh.Alive, Level: int(feature.Oldest)})
+		wantError(t, f.cluster.RequireFormat(int(feature.Oldest+1)), api.CodeOutdated, "a runs an older version")
+	})
+}
+
 func TestServerThatGossipForgotHoldsBackOnlyAutomaticChanges(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		f.cluster.Node, f.cluster.ID = "h9", "h9-9" // the store's only server becomes a peer

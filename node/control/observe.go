@@ -52,7 +52,7 @@ func (c *localController) readReport(app spec.App, worker supervisor.Status) (se
 	facts, mayReport := c.sup.ReadFacts(app.Name, worker.Slot)
 	seen.LacksPreload = !mayReport && worker.State == supervisor.StateReady
 	if facts.At.Sub(worker.StartedAt) < connectTime { // it may not have reached its broker yet
-		seen.IsEarly = mayReport && time.Since(worker.StartedAt) < longestWait && evidence.AwaitsReport(app.Scaling().Clues)
+		seen.IsEarly = mayReport && time.Since(worker.StartedAt) < longestWait && evidence.AwaitsReport(app.Scaling.Clues)
 		return seen
 	}
 	seen.HasReport, seen.Packages = true, evidence.SelectPackages(facts.Packages)

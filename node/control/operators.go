@@ -10,7 +10,6 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -82,11 +81,6 @@ func (c *accessController) handleCreateOperator(ctx context.Context, _ api.Reque
 	o := spec.Operator{Role: r.Role, Project: r.Project, Serial: "-", Created: now.Unix(), Expires: now.Unix() + int64(r.TTL)}
 	if err := spec.ValidateOperator(r.Name, o); err != nil {
 		return api.Operator{}, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
-	}
-	if o.Project != "" {
-		if err := c.cluster.Require(feature.LimitedRoles, "limit a certificate to a project"); err != nil {
-			return api.Operator{}, err
-		}
 	}
 	key, ok := c.keys.Settled()
 	if !ok {

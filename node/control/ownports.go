@@ -9,9 +9,6 @@ import (
 // adviseOnOwnPort reports a site's port that is open by default. It is no finding of status, which would alarm after an upgrade.
 func (c *overview) adviseOnOwnPort(app spec.App) []api.Warning {
 	state := c.cluster.State()
-	if app.Protection().OutsideClient != "" && state.HasUndecidedPort(app) { // ListUnconverted has more to say
-		return nil
-	}
 	if app.Web.OwnPortOpen && len(app.Borrowed) > 0 && !app.IsStaged() {
 		return []api.Warning{findings.OwnPortTaken.New(findings.App(app.Name), app.Borrowed[0])}
 	}

@@ -16,7 +16,7 @@ func (c *Control) PeerRoutes() []api.Route {
 		api.OpApply.Handle(c.handleApply), api.OpLocalStatus.Handle(c.handleLocalStatus), api.OpLocalLogs.Handle(c.logs.handleLocalLogs),
 		api.OpLocalOrder.Handle(c.logs.handleLocalCommand), api.OpLocalTryWorker.Handle(c.view.handleLocalTrial),
 		api.OpLocalExplain.Handle(c.view.handleLocalExplain),
-		c.databases.PeerRoute(), api.OpLocalObstacles.Handle(c.view.self.handleLocalObstacles),
+		c.databases.PeerRoute(), api.OpLocalOwnUser.Handle(c.view.self.handleLocalOwnUser),
 		api.OpLocalMoveData.Handle(c.recovery.handleMoveData), api.OpLocalSendData.Handle(c.recovery.handleSendData),
 		api.OpLocalBackup.Handle(c.recovery.handleLocalBackup), api.OpLocalRestoreShared.Handle(c.recovery.handleLocalRestore),
 		c.disk.Route(),

@@ -62,7 +62,7 @@ func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) a
 func (c *appController) resolveProject(ctx context.Context, in api.DeployRequest, state *spec.Cluster,
 	reports map[string]api.LocalStatus) deployment.Owner {
 	if in.Source != nil {
-		return deployment.Owner{Project: in.Project, Origins: in.Source.Origins, Splits: in.Splits}
+		return deployment.Owner{Project: in.Project, Origins: in.Source.Origins}
 	}
 	o := deployment.Owner{Project: guessProject(in, state, reports)}
 	if i := slices.IndexFunc(in.Apps, func(app spec.App) bool { return !app.Bundle.IsZero() }); i >= 0 {
@@ -80,7 +80,7 @@ func (c *appController) confineToPreview(ctx context.Context, owner deployment.O
 	return deployment.Owner{Project: owner.Project, Folder: id}, nil
 }
 
-// guessProject handles requests without a source, which come from "meshnode change" or from an older CLI.
+// guessProject handles requests without a source, which come from "meshnode change".
 func guessProject(in api.DeployRequest, state *spec.Cluster, reports map[string]api.LocalStatus) (project string) {
 	if in.Project == "" {
 		return ""
@@ -116,7 +116,7 @@ func (c *appController) preserveSource(ctx context.Context, app spec.App) {
 		len(app.WithFoundData(c.cluster.State().Data).Bundle.SharedPaths) == 0 {
 		return
 	}
-	source := spec.Source{Origins: spec.Origins{}.With(c.workers.Files.FetchRoot(ctx, app.Bundle).From), Stage: app.Stage()}
+	source := spec.Source{Origins: spec.Origins{}.With(c.workers.Files.FetchRoot(ctx, app.Bundle).From), Stage: app.Stage}
 	if len(c.cluster.State().AppsOf(app.ProjectName())) == 1 || app.Name == app.ProjectName() {
 		_ = c.recordSource(ctx, app.ProjectName(), &source) // on failure, the next deploy prompts
 	}

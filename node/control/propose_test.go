@@ -70,7 +70,7 @@ func TestStageMayNotTakeTheHostOfASite(t *testing.T) {
 		app := spec.App{Name: name}
 		app.Web.Hosts, app.Web.Paths = []string{name + ".test", host}, paths
 		if staged {
-			app.Process.Typed = []string{"stage=test"}
+			app.Stage = "test"
 		}
 		return app
 	}

@@ -19,7 +19,7 @@ func isCopyOf(app spec.App, project string) bool {
 }
 
 func findOriginal(staged spec.App) string {
-	return cmp.Or(staged.Saved().Original, strings.TrimSuffix(staged.ProjectName(), "-"+staged.Stage()))
+	return cmp.Or(staged.Original, strings.TrimSuffix(staged.ProjectName(), "-"+staged.Stage))
 }
 
 // listProductionCredentials returns those of all apps and databases outside stages. It reads only the original project's files, or
@@ -65,7 +65,7 @@ func (c *credentialChecker) matchProduction(ctx context.Context, original string
 func (c *credentialChecker) findUnshared(ctx context.Context, staged spec.App, production []api.Credential) ([]string, error) {
 	own, err := c.listCredentials(ctx, staged)
 	names := secrets.FindCommon(own, production)
-	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(staged.Saved().SharedEnv, name) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(staged.SharedEnv, name) }), err
 }
 
 // checkStage refuses an app of a stage that would get a credential of production. The credentials that tolerated has already pass, so

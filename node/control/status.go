@@ -197,7 +197,7 @@ func (c *overview) appStatus(name string, facts health.Cluster, workers []api.Wo
 	s.Membership = api.Membership{Project: app.ProjectName(), URLs: c.cluster.State().URLs(app), Step: string(app.Step.State)}
 	s.Main, s.Database = c.cluster.State().Sources[s.Project].MainApp == name, app.IsDatabase()
 	s.Replicated = app.IsReplicated()
-	s.Preview = app.PreviewID()
+	s.Preview = app.PreviewID
 	s.Requests = monitor.Summarize(all, name)
 	for _, l := range all {
 		s.Ended += l.Progress[name].Ended

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"meshnode/node/cluster/deployment"
 	"meshnode/node/portable/api"
 	"meshnode/node/traffic/dataplane"
 	"meshnode/node/workers/supervisor"
@@ -40,9 +39,6 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.unreadableSecretWarnings(scope)...)
 	out = append(out, c.exposureWarnings(scope)...)
 	out = append(out, c.portBypassWarnings()...)
-	for _, app := range scope.Select(c.cluster.State()) {
-		out = append(out, deployment.ListUnconverted(c.cluster.State(), app)...)
-	}
 	for _, w := range c.plane.Warnings(scope) {
 		if w.Code == api.FindingConfined { // it quotes a path, and the app's output
 			app := c.cluster.State().Apps.Get(w.App)

@@ -10,7 +10,6 @@ import (
 
 	"meshnode/node/copies"
 	"meshnode/node/databases/archive"
-	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
 
@@ -82,7 +81,7 @@ func (m *backups) tryArchives(ctx context.Context, progress io.Writer, isDue fun
 		result, isTried := tried[r.Node]
 		if !isTried {
 			failure := m.tryArchive(ctx, newJob(r.DatabaseID, progress), r)
-			if ctx.Err() != nil || api.CodeOf(failure) == api.CodeOutdated {
+			if ctx.Err() != nil {
 				continue
 			}
 			result = proof{Time: m.now().UTC(), Problem: summarize(failure)}

@@ -74,7 +74,7 @@ func (m *instances) prepare(ctx context.Context, j job) (api.DatabaseResult, err
 		return api.DatabaseResult{}, err
 	}
 	var target string
-	r, err := update(ctx, m.records, j.Secret(), func(r *record) (err error) {
+	r, err := databaseRecord(m.store(), j.DatabaseID).Update(ctx, func(r *record) (err error) {
 		r.followPrimary(m.findReplicaSet())
 		target, err = m.chooseServer(j, *r)
 		if err == nil && r.Name == "" {

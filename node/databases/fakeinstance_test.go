@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/copies"
 	"meshnode/node/copies/copiestest"
 	"meshnode/node/databases/archive"
@@ -80,7 +81,7 @@ func (c *fakeCluster) findName() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.name == "" {
-		r, _ := load[record](c.State(), c.keys, shopID().Secret()) // empty until it is prepared
+		r, _ := databaseRecord(sealed.Store{Keys: c.keys}, shopID()).Load(c.State()) // empty until it is prepared
 		c.name = r.Name
 	}
 	return c.name

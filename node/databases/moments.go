@@ -255,8 +255,7 @@ func (m *backups) sourceOfMoment(j job, r record) source {
 			if last == nil || counter.bytes > 0 {
 				return last
 			}
-			code := api.CodeOf(last)
-			if code != api.CodeNotFound && code != api.CodeOutdated {
+			if api.CodeOf(last) != api.CodeNotFound {
 				first = cmp.Or(first, last)
 			}
 		}

@@ -72,7 +72,7 @@ func (m *instances) repair(ctx context.Context, id spec.DatabaseID) {
 	ctx, cancel := context.WithTimeout(ctx, checkInterval)
 	defer cancel()
 	// A write, so that a commit which is still on its way fails.
-	r, err := update(ctx, m.records, id.Secret(), func(*record) error { return nil })
+	r, err := databaseRecord(m.store(), id).Update(ctx, func(*record) error { return nil })
 	r.followPrimary(m.findReplicaSet())
 	if err == nil && m.isHere(r) {
 		err = m.syncService(ctx, r)

@@ -34,7 +34,7 @@ type offSite struct {
 }
 
 func (m *backups) loadOffSite() (offSite, error) {
-	return load[offSite](m.config.State(), m.opts.Keys, spec.SettingBackupBucket)
+	return m.bucketRecord().Load(m.config.State())
 }
 
 func (m *backups) hashKey() string {
@@ -88,7 +88,7 @@ func (m *backups) setBucket(ctx context.Context, j job) (none api.DatabaseResult
 	if err != nil {
 		return none, fmt.Errorf("nothing was changed: %w", err)
 	}
-	_, err = update(ctx, m.records, spec.SettingBackupBucket, func(current *offSite) error {
+	_, err = m.bucketRecord().Update(ctx, func(current *offSite) error {
 		site.Keys = mergeKeys([]string{m.opts.Keys.Text()}, current.Keys)
 		*current = site
 		if j.Bucket == "" {
@@ -140,7 +140,7 @@ func (m *backups) backUpOffSite(ctx context.Context, j job, site offSite) error 
 		err = fmt.Errorf("%s lacks %s", name, strings.Join(missing, "; "))
 	}
 	err = cmp.Or(err, m.pruneSets(limited, b))
-	_, saveErr := update(ctx, m.records, spec.SettingBackupBucket, func(current *offSite) error {
+	_, saveErr := m.bucketRecord().Update(ctx, func(current *offSite) error {
 		if current.URL == site.URL {
 			current.Problem, current.Keys = summarize(err), index.Keys
 		}

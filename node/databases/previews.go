@@ -33,7 +33,8 @@ func (r record) isPreviewRedis() bool { return r.Preview != "" && r.Engine == sp
 
 // asPreviewService makes a database's service run as the preview's user, and end with it.
 func (r record) asPreviewService(app spec.App) spec.App {
-	app = app.WithStage(previewStage).WithPreviewID(r.Preview)
+	app = app.WithStage(previewStage)
+	app.PreviewID = r.Preview
 	if r.Engine == spec.Redis {
 		app.Command = []string{"/bin/sh", "-c", previewRedisScript}
 		app.Service.Connect = ""
@@ -69,7 +70,7 @@ func (m *Manager) CreateForPreview(ctx context.Context, p spec.Preview) error {
 // createForPreview chooses the server of production's database, because that one has the engine. It replaces a database that is lost.
 func (m *instances) createForPreview(ctx context.Context, p spec.Preview, production record) error {
 	id := spec.DatabaseID{Project: p.Project, Engine: production.Engine}
-	r, err := update(ctx, m.records, id.Secret(), func(r *record) (err error) {
+	r, err := databaseRecord(m.store(), id).Update(ctx, func(r *record) (err error) {
 		r.followPrimary(m.findReplicaSet())
 		if r.Name == "" {
 			*r, err = newRecord(id, m.listRecords(), m.config.State(), m.now())

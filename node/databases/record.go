@@ -2,17 +2,13 @@ package databases
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
-	"meshnode/node/cluster/join"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/databases/archive"
 	"meshnode/node/databases/engine"
 	"meshnode/node/portable/api"
-	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
@@ -40,62 +36,23 @@ type records struct {
 	restarts restartLog
 }
 
-// load returns the zero value if there is no such secret.
-func load[T any](state *spec.Cluster, keys *join.Keyring, name string) (value T, err error) {
-	if state.Secrets[name].Text == "" || keys == nil {
-		return value, nil
-	}
-	text, err := keys.OpenShared(name, state.Secrets[name].Text)
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &value)
-	}
-	if err != nil {
-		return value, fmt.Errorf("read the record %s: %w", name, err)
-	}
-	return value, nil
+func (m *records) store() sealed.Store { return sealed.Store{Config: m.config, Keys: m.opts.Keys} }
+
+func databaseRecord(store sealed.Store, id spec.DatabaseID) sealed.Record[record] {
+	return sealed.New[record](store, id.Secret())
 }
 
-// update edits a secret, and tries again if another server was faster. The zero value stands for none.
-func update[T any](ctx context.Context, m *records, name string, edit func(*T) error) (value T, err error) {
-	for range 10 {
-		err = m.config.CatchUp(ctx)
-		state := m.config.State()
-		if err == nil {
-			value, err = load[T](state, m.opts.Keys, name)
-		}
-		if err == nil {
-			err = edit(&value)
-		}
-		if err != nil {
-			return value, err
-		}
-		err = m.saveSecret(ctx, fsm.Secret{Name: name, PrevModified: state.Secrets[name].Modified, Time: m.now().Unix()}, value)
-		if api.CodeOf(err) != api.CodeConflict {
-			break
-		}
-	}
-	return value, err
+func (m *records) replicaSetRecord() sealed.Record[api.ReplicaSet] {
+	return sealed.New[api.ReplicaSet](m.store(), spec.ReplicasSecret)
 }
 
-func (m *records) saveSecret(ctx context.Context, secret fsm.Secret, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	isGone := reflect.ValueOf(value).IsZero()
-	if isGone && secret.PrevModified == 0 {
-		return nil
-	}
-	if !isGone {
-		secret.Text = m.opts.Keys.SealShared(secret.Name, string(text))
-	}
-	_, err = m.config.Propose(ctx, fsm.Command{Secret: &secret})
-	return err
+func (m *records) bucketRecord() sealed.Record[offSite] {
+	return sealed.New[offSite](m.store(), spec.SettingBackupBucket)
 }
 
 // updateRecord fails if the database has been deleted since r was read.
 func (m *records) updateRecord(ctx context.Context, r record, edit func(*record) error) (record, error) {
-	return update(ctx, m, r.Secret(), func(current *record) error {
+	return databaseRecord(m.store(), r.DatabaseID).Update(ctx, func(current *record) error {
 		if current.Name != r.Name {
 			return notFoundError(r.DatabaseID)
 		}
@@ -109,7 +66,7 @@ func notFoundError(id spec.DatabaseID) error {
 }
 
 func (m *records) findRecord(id spec.DatabaseID) (record, error) {
-	r, err := load[record](m.config.State(), m.opts.Keys, id.Secret())
+	r, err := databaseRecord(m.store(), id).Load(m.config.State())
 	if err == nil && r.Name == "" {
 		err = notFoundError(id)
 	}
@@ -186,7 +143,7 @@ func (m *records) isHere(r record) bool { return m.hasServer(r) && r.Node == m.s
 
 // findReplicaSet returns the zero value if this cluster has none.
 func (m *records) findReplicaSet() api.ReplicaSet {
-	set, _ := load[api.ReplicaSet](m.config.State(), m.opts.Keys, spec.ReplicasSecret) // the databases' records fail in the same way
+	set, _ := m.replicaSetRecord().Load(m.config.State()) // the databases' records fail in the same way
 	if set.Cluster != m.config.State().ID {
 		return api.ReplicaSet{}
 	}

@@ -5,17 +5,12 @@ import (
 
 	"meshnode/node/databases/sentinel"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 )
 
 // Each Redis has its replica set in its own record.
 
 // getRedisSet returns the whole database, because the members' files need its password.
 func (m *replicator) getRedisSet(ctx context.Context, j job) (api.DatabaseResult, error) {
-	err := m.cluster.Require(feature.RedisReplicas, "replicate Redis")
-	if err != nil {
-		return api.DatabaseResult{}, err
-	}
 	r, err := m.fetchRecord(ctx, j.DatabaseID)
 	r.Replicas = m.findSetOf(r)
 	return r.DatabaseResult, err

@@ -49,7 +49,7 @@ func (m *replicator) saveReplicaSet(ctx context.Context, j job) (result api.Data
 
 // updateReplicaSet fails if an operator has changed the set since known was read.
 func (m *replicator) updateReplicaSet(ctx context.Context, known api.ReplicaSet, edit func(*api.ReplicaSet)) (api.ReplicaSet, error) {
-	return update(ctx, m.records, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+	return m.replicaSetRecord().Update(ctx, func(set *api.ReplicaSet) error {
 		if set.Cluster != m.config.State().ID {
 			*set = api.ReplicaSet{}
 		}
@@ -65,7 +65,7 @@ func (m *replicator) updateReplicaSet(ctx context.Context, known api.ReplicaSet,
 
 // adoptReplicaSet takes over the set of a restored snapshot, if node was a member and any member still runs.
 func (m *replicator) adoptReplicaSet(ctx context.Context, j job, node string) bool {
-	set, _ := load[api.ReplicaSet](m.config.State(), m.opts.Keys, spec.ReplicasSecret) // the database's record has just been read
+	set, _ := m.replicaSetRecord().Load(m.config.State()) // the database's record has just been read
 	if !set.Has(node) || set.Cluster == m.config.State().ID {
 		return false
 	}
@@ -79,7 +79,7 @@ func (m *replicator) adoptReplicaSet(ctx context.Context, j job, node string) bo
 
 // adoptHere fails unless the recorded member runs on this server, which may only have the same name.
 func (m *replicator) adoptHere(ctx context.Context, _ job) (none api.DatabaseResult, _ error) {
-	_, err := update(ctx, m.records, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+	_, err := m.replicaSetRecord().Update(ctx, func(set *api.ReplicaSet) error {
 		client, err := replicas.NewClient(*set, m.self)
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"meshnode/node/cluster/join"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/databases/replicas"
 	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
@@ -22,7 +23,8 @@ func ListSecrets(state *spec.Cluster, keys *join.Keyring, app spec.App) ([]strin
 		return nil, err
 	}
 	for _, e := range state.ListEngines(app.ProjectName()) {
-		r, err := load[record](state, keys, spec.DatabaseID{Project: app.ProjectName(), Engine: e}.Secret())
+		id := spec.DatabaseID{Project: app.ProjectName(), Engine: e}
+		r, err := databaseRecord(sealed.Store{Keys: keys}, id).Load(state)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +38,8 @@ func ListSecrets(state *spec.Cluster, keys *join.Keyring, app spec.App) ([]strin
 // ListUnused returns the engines of a project's databases that wait beside the URL in an env file.
 func ListUnused(state *spec.Cluster, keys *join.Keyring, project string) []spec.Engine {
 	return slices.DeleteFunc(state.ListEngines(project), func(e spec.Engine) bool {
-		r, _ := load[record](state, keys, spec.DatabaseID{Project: project, Engine: e}.Secret()) // status reports an unreadable record
+		id := spec.DatabaseID{Project: project, Engine: e}
+		r, _ := databaseRecord(sealed.Store{Keys: keys}, id).Load(state) // status reports an unreadable record
 		return r.OwnURLFile == ""
 	})
 }

@@ -6,27 +6,20 @@ import (
 	"time"
 
 	"meshnode/node/cluster"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/copies"
 	"meshnode/node/databases/engine"
 	"meshnode/node/portable/api"
-	"meshnode/store/fsm"
-	"meshnode/store/spec"
 )
 
 // surroundings is all that the parts reach beyond their folder, so that a test can make each call fail.
 type surroundings struct {
-	config     configuration
+	config     sealed.Config
 	servers    serverGroup
 	engines    engine.Engines
 	newBucket  func(address string, keys ...string) (objectStore, error)
 	openServer func(node string) copies.Store
 	now        func() time.Time
-}
-
-type configuration interface {
-	State() *spec.Cluster
-	CatchUp(ctx context.Context) error
-	Propose(ctx context.Context, c fsm.Command) (index uint64, err error)
 }
 
 type serverGroup interface {

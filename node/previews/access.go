@@ -64,7 +64,7 @@ func (m *Manager) newView(ctx context.Context) view {
 func (v view) findOwner(name string) (record, bool) {
 	app, exists := v.state.Apps.Lookup(name)
 	for _, r := range v.previews {
-		if app.PreviewID() == r.ID || (!exists && r.OwnsName(name)) {
+		if app.PreviewID == r.ID || (!exists && r.OwnsName(name)) {
 			return r, true
 		}
 	}
@@ -190,7 +190,7 @@ func (m *Manager) filterApps(ctx context.Context, _ api.Request, in api.Scope, n
 	v := m.newView(ctx)
 	out := make(api.Apps)
 	for name, app := range all {
-		if hasID(v.previews, app.PreviewID()) {
+		if hasID(v.previews, app.PreviewID) {
 			out[name] = app
 		} else if app.ProjectName() == v.caller.Project {
 			out[name] = newModel(app)

@@ -56,8 +56,8 @@ func (m *Manager) ConfineDeploy(ctx context.Context, project string, in *api.Dep
 	if c == nil {
 		return "", checkOutside(m.config.State(), in.Apps)
 	}
-	if in.Splits || in.Canary+in.Share != 0 {
-		return "", api.Errorf(api.CodeInvalid, "", "a preview has no canary, and cannot be split")
+	if in.Canary+in.Share != 0 {
+		return "", api.Errorf(api.CodeInvalid, "", "a preview has no canary")
 	}
 	if in.AllowProductionSecrets && c.caller.Project != "" {
 		return "", c.caller.Refuse("use -same-secrets")
@@ -129,7 +129,7 @@ func (c *confinement) checkRoom(apps []spec.App) error {
 // confine shapes an app whatever the client has done, and refuses what cannot be shaped.
 func (c *confinement) confine(app spec.App) (spec.App, error) {
 	old, exists := c.state.Apps.Lookup(app.Name)
-	isForeign := exists && (old.PreviewID() != c.ID || old.IsDatabase())
+	isForeign := exists && (old.PreviewID != c.ID || old.IsDatabase())
 	if isForeign || !c.OwnsName(app.Name) {
 		return app, api.Errorf(api.CodeConflict, "deploy with -preview "+c.Name,
 			"%.100q cannot be an app of the preview %s", app.Name, c.Name)
@@ -153,12 +153,11 @@ func (c *confinement) addSecrets(app spec.App) spec.App {
 	for name := range c.Secrets {
 		app = app.WithSetting(spec.VariableOverride+name, spec.App{Process: spec.Process{SecretEnv: c.Secrets}})
 	}
-	saved := app.Saved()
 	if c.caller.Project != "" {
-		saved.SharedEnv = nil
+		app.SharedEnv = nil
 	}
-	saved.SharedEnv = slices.Compact(slices.Sorted(slices.Values(slices.Concat(saved.SharedEnv, c.Shared))))
-	return app.WithSaved(saved)
+	app.SharedEnv = slices.Compact(slices.Sorted(slices.Values(slices.Concat(app.SharedEnv, c.Shared))))
+	return app
 }
 
 // findProxies returns the settings of production, because they also apply to the ports that all sites share.

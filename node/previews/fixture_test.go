@@ -12,7 +12,6 @@ import (
 	"meshnode/mesh/peerport"
 	"meshnode/node/cluster/join"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -41,7 +40,6 @@ func newCluster(t *testing.T) *cluster {
 
 func (c *cluster) State() *spec.Cluster                                           { return c.machine.State() }
 func (c *cluster) CatchUp(context.Context) error                                  { return nil }
-func (c *cluster) Require(feature.Feature, string) error                          { return nil }
 func (c *cluster) CreateForPreview(context.Context, spec.Preview) error           { return nil }
 func (c *cluster) DeleteOfEndedPreviews(context.Context, func(string) bool) error { return nil }
 func (c *cluster) record(event api.Event)                                         { c.events = append(c.events, event.Text) }

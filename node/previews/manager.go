@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"meshnode/node/cluster/join"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
@@ -34,12 +34,6 @@ const attempts = 10
 
 const eventKind = "deploy"
 
-// Cluster is the part of the cluster's view that previews need.
-type Cluster interface {
-	configuration
-	Require(f feature.Feature, what string) error
-}
-
 // Databases are those of previews.
 type Databases interface {
 	// CreateForPreview gives a preview an empty database of each kind that its production has and it lacks.
@@ -50,7 +44,7 @@ type Databases interface {
 
 // Options configures New.
 type Options struct {
-	Cluster   Cluster
+	Cluster   sealed.Config
 	Keys      *join.Keyring
 	Databases Databases
 	// MatchProduction returns the names of those variables whose values open something of production.
@@ -139,7 +133,7 @@ func (m *Manager) checkCluster() error {
 	if m.keys == nil {
 		return api.Errorf(api.CodeInvalid, "start the servers with a cluster key", "this node runs with -insecure, so it has no previews")
 	}
-	return m.opts.Cluster.Require(feature.Previews, "run previews")
+	return nil
 }
 
 func checkProduction(state *spec.Cluster, of string) error {
@@ -192,7 +186,7 @@ func (m *Manager) open(ctx context.Context, in api.PreviewRequest) (record, erro
 	var r record
 	for range attempts { // another server may be opening one too
 		r, err = m.commit(ctx, in, now)
-		if !errors.Is(err, errChanged) {
+		if !errors.Is(err, sealed.ErrChanged) {
 			break
 		}
 	}
@@ -216,7 +210,7 @@ func (m *Manager) commit(ctx context.Context, in api.PreviewRequest, now time.Ti
 			return record{}, err
 		}
 	}
-	return r, m.save(ctx, state, spec.PreviewPrefix+r.Project, r)
+	return r, m.previewRecord(r.Project).Save(ctx, state, r)
 }
 
 // plan returns the record with which a deploy begins.

@@ -160,16 +160,3 @@ func TestDiscardedPreviewCostsNoCertificate(t *testing.T) {
 		must(t, c.manager.refundOrders(t.Context(), record{Preview: spec.Preview{Of: "shop"}, Created: now, Orders: 2}))
 	}
 }
-
-func TestOlderServersCannotReadAPreview(t *testing.T) {
-	const lastReleaseReads = 16
-	c := newCluster(t)
-	for _, hasPreview := range []bool{false, true} {
-		frame, err := fsm.EncodeState(c.State())
-		must(t, err)
-		if (frame[1] > lastReleaseReads) != hasPreview {
-			t.Errorf("with a preview: %v; the frame has version %d", hasPreview, frame[1])
-		}
-		c.open("pr-1")
-	}
-}

@@ -48,8 +48,7 @@ func (m *Manager) reserveOrders(ctx context.Context, state *spec.Cluster, of str
 	if len(hosts) == 0 {
 		return nil
 	}
-	var orders []time.Time
-	err := m.load(state, ordersPrefix+of, &orders)
+	orders, err := m.ordersRecord(of).Load(state)
 	if err != nil {
 		return err
 	}
@@ -60,14 +59,13 @@ func (m *Manager) reserveOrders(ctx context.Context, state *spec.Cluster, of str
 			"the previews of %s may order %d certificates in a week, so that Let's Encrypt has some left for production", of, maxOrders)
 	}
 	orders = append(orders, slices.Repeat([]time.Time{now}, len(hosts))...)
-	return m.save(ctx, state, ordersPrefix+of, orders)
+	return m.ordersRecord(of).Save(ctx, state, orders)
 }
 
 // refundOrders takes back what reserveOrders has counted for a preview that never got a host.
 func (m *Manager) refundOrders(ctx context.Context, r record) error {
 	state := m.config.State()
-	var orders []time.Time
-	err := m.load(state, ordersPrefix+r.Of, &orders)
+	orders, err := m.ordersRecord(r.Of).Load(state)
 	if err != nil {
 		return err
 	}
@@ -76,5 +74,5 @@ func (m *Manager) refundOrders(ctx context.Context, r record) error {
 		return nil
 	}
 	orders = slices.Delete(orders, first, min(first+r.Orders, len(orders)))
-	return m.save(ctx, state, ordersPrefix+r.Of, orders)
+	return m.ordersRecord(r.Of).Save(ctx, state, orders)
 }

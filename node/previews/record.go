@@ -3,16 +3,12 @@ package previews
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"meshnode/node/cluster/join"
-	"meshnode/node/portable/api"
-	"meshnode/store/fsm"
+	"meshnode/node/cluster/sealed"
 	"meshnode/store/spec"
 )
 
@@ -46,92 +42,51 @@ func (s settings) listNames() []string {
 	return append([]string{}, slices.Sorted(maps.Keys(s.Secrets))...)
 }
 
-// configuration is the cluster's.
-type configuration interface {
-	State() *spec.Cluster
-	CatchUp(ctx context.Context) error
-	Propose(ctx context.Context, c fsm.Command) (index uint64, err error)
-}
-
 // records reads and writes what the cluster stores about previews.
 type records struct {
-	config configuration
+	config sealed.Config
 	keys   *join.Keyring
 }
 
-// load leaves value as it is if there is no such secret.
-func (s records) load(state *spec.Cluster, name string, value any) error {
-	secret, exists := state.Secrets[name]
-	if !exists || s.keys == nil {
-		return nil
-	}
-	text, err := s.keys.OpenShared(name, secret.Text)
-	if err != nil {
-		return fmt.Errorf("open the record %s: %w", name, err)
-	}
-	err = json.Unmarshal([]byte(text), value)
-	if err != nil {
-		return fmt.Errorf("read the record %s: %w", name, err)
-	}
-	return nil
+func (s records) store() sealed.Store { return sealed.Store{Config: s.config, Keys: s.keys} }
+
+func (s records) previewRecord(project string) sealed.Record[record] {
+	return sealed.New[record](s.store(), spec.PreviewPrefix+project)
 }
 
-var errChanged = api.Errorf(api.CodeConflict, "repeat the command", "the previews were changed by another command at the same time")
+func (s records) settingsRecord(of string) sealed.Record[settings] {
+	return sealed.New[settings](s.store(), spec.PreviewSettingsPrefix+of)
+}
 
-// save returns errChanged, with a current configuration, if the secret has changed since state.
-func (s records) save(ctx context.Context, state *spec.Cluster, name string, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	sealed := s.keys.SealShared(name, string(text))
-	if len(sealed) > spec.MaxSecretBytes {
-		return api.Errorf(api.CodeInvalid, "remove some", "the secrets of a project's previews may take %d KiB", spec.MaxSecretBytes>>10)
-	}
-	secret := fsm.Secret{Name: name, Text: sealed, PrevModified: state.Secrets[name].Modified, Time: time.Now().Unix()}
-	_, err = s.config.Propose(ctx, fsm.Command{Secret: &secret})
-	if api.CodeOf(err) == api.CodeConflict || api.CodeOf(err) == api.CodeNotFound {
-		return cmp.Or(s.config.CatchUp(ctx), error(errChanged))
-	}
-	return err
+// ordersRecord has the time of each certificate that a project's previews have ordered lately.
+func (s records) ordersRecord(of string) sealed.Record[[]time.Time] {
+	return sealed.New[[]time.Time](s.store(), ordersPrefix+of)
 }
 
 // remove fails with a conflict if the preview has been renewed since state.
 func (s records) remove(ctx context.Context, state *spec.Cluster, project string) error {
-	name := spec.PreviewPrefix + project
-	secret := fsm.Secret{Name: name, PrevModified: state.Secrets[name].Modified, Time: time.Now().Unix()}
-	_, err := s.config.Propose(ctx, fsm.Command{Secret: &secret})
-	return err
+	return s.previewRecord(project).Delete(ctx, state)
 }
 
 // find returns the zero value if the project is no preview.
 func (s records) find(state *spec.Cluster, project string) (record, error) {
-	var r record
-	err := s.load(state, spec.PreviewPrefix+project, &r)
-	return r, err
+	return s.previewRecord(project).Load(state)
 }
 
 func (s records) findSettings(state *spec.Cluster, of string) (settings, error) {
-	var found settings
-	err := s.load(state, spec.PreviewSettingsPrefix+of, &found)
-	return found, err
+	return s.settingsRecord(of).Load(state)
 }
 
 // list returns all previews, sorted by project. It fails if one is unreadable, because what has no record is removed.
 func (s records) list(state *spec.Cluster) ([]record, error) {
 	var all []record
-	for name := range state.Secrets {
-		project, isRecord := strings.CutPrefix(name, spec.PreviewPrefix)
-		if !isRecord {
-			continue
-		}
+	for _, project := range sealed.List(state, spec.PreviewPrefix) {
 		r, err := s.find(state, project)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, r)
 	}
-	slices.SortFunc(all, func(a, b record) int { return cmp.Compare(a.Project, b.Project) })
 	return all, nil
 }
 

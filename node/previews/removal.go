@@ -107,7 +107,7 @@ func (m *Manager) removeEnded(ctx context.Context) error {
 		return err
 	}
 	for app := range state.Apps.Pointers() {
-		if !app.IsPreview() || app.IsDatabase() || hasID(all, app.PreviewID()) {
+		if !app.IsPreview() || app.IsDatabase() || hasID(all, app.PreviewID) {
 			continue
 		}
 		err = m.deleteApp(ctx, app)
@@ -137,7 +137,7 @@ func (m *Manager) deleteApp(ctx context.Context, ended *spec.App) error {
 	var err error
 	for range attempts {
 		app := m.config.State().Apps.Get(ended.Name)
-		if app.PreviewID() != ended.PreviewID() {
+		if app.PreviewID != ended.PreviewID {
 			return nil
 		}
 		_, err = m.config.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: app.Name, PrevModified: app.Modified}})

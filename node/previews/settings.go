@@ -2,11 +2,13 @@ package previews
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 )
@@ -36,7 +38,10 @@ func (m *Manager) handleSettings(ctx context.Context, _ api.Request, in api.Prev
 		return api.PreviewSettings{}, err
 	}
 	s = s.with(in)
-	err = m.save(ctx, state, spec.PreviewSettingsPrefix+in.Of, s)
+	err = m.settingsRecord(in.Of).Save(ctx, state, s)
+	if errors.Is(err, sealed.ErrTooLarge) {
+		err = api.Errorf(api.CodeInvalid, "remove some", "the secrets of a project's previews may take %d KiB", spec.MaxSecretBytes>>10)
+	}
 	return api.PreviewSettings{Of: in.Of, Secrets: s.listNames(), Shared: append([]string{}, s.Shared...), IsPublic: s.IsPublic,
 		Keep: s.keep().Seconds()}, err
 }

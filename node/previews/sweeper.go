@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster/join"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/portable/api"
 	"meshnode/store/spec"
 	"meshnode/store/tick"
@@ -25,7 +26,7 @@ const notesFolder = "previews"
 // SweeperOptions configures NewSweeper.
 type SweeperOptions struct {
 	Folder  string // the data folder
-	Cluster Cluster
+	Cluster sealed.Config
 	Keys    *join.Keyring
 	// Watch signals each change of the configuration.
 	Watch func(context.Context) <-chan *spec.Cluster
@@ -89,7 +90,7 @@ func (s *Sweeper) readNote(id string) []string {
 
 func (s *Sweeper) noteApps(state *spec.Cluster, apps []string) error {
 	for _, app := range apps {
-		id := state.Apps.Get(app).PreviewID()
+		id := state.Apps.Get(app).PreviewID
 		known := s.readNote(id)
 		if !spec.IsPreviewID(id) || slices.Contains(known, app) {
 			continue
@@ -162,7 +163,7 @@ func (s *Sweeper) sweep(ctx context.Context) error {
 // removePreview removes the paths last, because they show the next round what is left to do.
 func (s *Sweeper) removePreview(state *spec.Cluster, id string, paths []string) error {
 	for app := range state.Apps.Pointers() {
-		if app.PreviewID() == id {
+		if app.PreviewID == id {
 			return nil
 		}
 	}

@@ -100,7 +100,7 @@ func ListWithheld(app spec.App) []string {
 		return names
 	}
 	for _, c := range secrets.ListCredentials(secrets.ParseEnviron(supervisor.Foreign()), nil) {
-		if !slices.Contains(app.Saved().SharedEnv, c.Name) {
+		if !slices.Contains(app.SharedEnv, c.Name) {
 			names = append(names, c.Name)
 		}
 	}

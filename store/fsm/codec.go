@@ -39,31 +39,6 @@ const (
 	kindHosts    byte = 22 // from version 17 on
 )
 
-// version is the newest version of frames. It must grow with every new field, because a server that skipped the field would come to
-// another state. Every older version stays readable, because logs hold it: an absent field means what it meant before.
-const (
-	version       byte = 17
-	oldestVersion byte = 1
-	// releasedVersion is written wherever it suffices, so that servers of the last release keep working beside this one.
-	releasedVersion byte = 16
-)
-
-// chooseVersion returns the version of a frame. Only a field's name can have this form, since strings escape their quotes.
-func chooseVersion(body []byte) byte {
-	newFields := []string{
-		`"own_port_callers":[`,
-		`"cache_pages":true`,
-		`"limited_to":"`,
-		`"preview=preview.`, // no field, but an older server would run such an app as its own user
-	}
-	for _, field := range newFields {
-		if bytes.Contains(body, []byte(field)) {
-			return version
-		}
-	}
-	return releasedVersion
-}
-
 // headerBytes is the size of a frame's header: kind, version, length of the body, CRC32C of all the rest.
 const headerBytes = 1 + 1 + 4 + 4
 
@@ -73,7 +48,7 @@ func Encode(c Command) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encodeFrame(kind, field, MaxCommandBytes)
+	return encodeFrame(kind, chooseVersion(c), field, MaxCommandBytes)
 }
 
 // Decode returns the command that b holds, and only for bytes that Encode could have written. It fails with ErrCorrupt,
@@ -136,18 +111,11 @@ func Decode(b []byte) (Command, error) {
 	return c, nil
 }
 
-func encodeFrame(kind byte, content any, limit int) ([]byte, error) {
+func encodeFrame(kind, version byte, content any, limit int) ([]byte, error) {
 	body, err := json.Marshal(content)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if hasAddedHosts(content) {
-		return frameOf(kind, version, body, limit)
-	}
-	return frameOf(kind, chooseVersion(body), body, limit)
-}
-
-func frameOf(kind, version byte, body []byte, limit int) ([]byte, error) {
 	return fillHeader(kind, version, append(make([]byte, headerBytes, headerBytes+len(body)), body...), limit)
 }
 

@@ -247,23 +247,3 @@ func FuzzBody(f *testing.F) {
 		}
 	})
 }
-
-func TestCacheNeedsTheNewVersion(t *testing.T) {
-	app := spec.App{Name: "shop", Command: []string{"node"}, Dir: "/"}
-	app.Web.Hosts, app.Web.Cache = []string{"shop.test"}, true
-	frame, err := Encode(Command{Put: &Put{App: app.WithDefaults()}})
-	if err != nil || frame[1] != version {
-		t.Fatalf("%v, %q", err, frame)
-	}
-}
-
-func TestOnlyANewFieldNeedsTheNewVersion(t *testing.T) {
-	app := spec.App{Name: "shop", Command: []string{`"own_port_callers":[`}, Dir: "/", Env: map[string]string{"own_port_callers": "["}}
-	for _, want := range []byte{releasedVersion, version} {
-		frame, err := Encode(Command{Put: &Put{App: app.WithDefaults()}})
-		if err != nil || frame[1] != want {
-			t.Fatalf("with the callers %q: %v, %q", app.Web.Callers, err, frame)
-		}
-		app.Web.Callers = []string{"blog"}
-	}
-}

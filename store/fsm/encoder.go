@@ -20,6 +20,7 @@ type StateEncoder struct {
 type encodedApp struct {
 	source       *spec.App
 	app, history []byte
+	version      byte // of the frame that they need
 }
 
 // Encode splices the cached apps into c's JSON. The result is valid until the next call. It fails with ErrTooLarge above MaxStateBytes.
@@ -34,8 +35,10 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	var histories [][]byte
+	needed := chooseVersion(rest)
 	apps := make([][]byte, 0, len(e.apps))
 	for _, entry := range e.apps {
+		needed = max(needed, entry.version)
 		apps = append(apps, entry.app)
 		if entry.history != nil {
 			histories = append(histories, entry.history)
@@ -48,10 +51,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		e.frame = appendObject(e.frame, "history", histories)
 	}
 	e.frame = append(e.frame, after...)
-	if hasAddedHosts(c) {
-		return fillHeader(kindState, version, e.frame, MaxStateBytes)
-	}
-	return fillHeader(kindState, chooseVersion(e.frame), e.frame, MaxStateBytes)
+	return fillHeader(kindState, needed, e.frame, MaxStateBytes)
 }
 
 // refreshCache walks the cache and c's apps in name order, dropping stale entries and encoding new or changed apps.
@@ -75,7 +75,7 @@ func (e *StateEncoder) refreshCache(c *spec.Cluster) (err error) {
 
 func encodeApp(c *spec.Cluster, app *spec.App) (entry *encodedApp, err error) {
 	name := app.Name
-	entry = &encodedApp{source: app}
+	entry = &encodedApp{source: app, version: max(chooseVersion(app), chooseVersion(c.History[name]))}
 	if entry.app, err = encodeJSONMember(name, app); err != nil {
 		return nil, err
 	}

@@ -129,11 +129,3 @@ func checkDeployHosts(next *spec.Cluster, d spec.Deployment) error {
 func (c Command) isRoutine() bool {
 	return c.Hosts != nil || (c.Secret != nil && strings.HasPrefix(c.Secret.Name, "acme/"))
 }
-
-// hasAddedHosts reports whether the content of a frame needs the version that knows added hosts. Its bytes cannot tell, because an app may
-// have the name of their field.
-func hasAddedHosts(content any) bool {
-	state, isState := content.(*spec.Cluster)
-	_, isChange := content.(*ChangeHosts)
-	return isChange || (isState && len(state.AddedHosts) > 0)
-}

@@ -153,27 +153,19 @@ func TestAddedHostsHaveBounds(t *testing.T) {
 	}
 }
 
-func TestOnlyAddedHostsNeedTheNewVersion(t *testing.T) {
+func TestAddedHostsAreInEachSnapshot(t *testing.T) {
 	f := newHostsFixture(t)
-	var encoder StateEncoder
-	expectVersion := func(want byte) {
-		t.Helper()
-		whole, _ := EncodeState(f.State())
-		spliced, _ := encoder.Encode(f.State())
-		decoded, err := DecodeState(whole)
-		if err != nil ||
-			whole[1] != want ||
-			!slices.Equal(whole, spliced) ||
-			decoded.Hash() != f.State().Hash() {
-			t.Errorf("versions %d and %d, %v; want %d, and the same state", whole[1], spliced[1], err, want)
-		}
-	}
-	f.must(putSite("other", siteApp("added_hosts")))
-	expectVersion(releasedVersion)
 	f.must(addHosts("shop", "a.org"))
-	expectVersion(version)
-	if frame, _ := Encode(addHosts("shop", "a.org")); frame[1] != version {
-		t.Errorf("the command has version %d", frame[1])
+
+	var encoder StateEncoder
+	whole, _ := EncodeState(f.State())
+	spliced, _ := encoder.Encode(f.State())
+	decoded, err := DecodeState(whole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(whole, spliced) || decoded.Hash() != f.State().Hash() {
+		t.Errorf("the states differ:\n%q\n%q", whole, spliced)
 	}
 }
 

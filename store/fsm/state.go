@@ -17,7 +17,7 @@ const MaxStateBytes = spec.MaxApps*(spec.MaxAppBytes+spec.MaxHistoryBytes+4<<10)
 
 // EncodeState returns the bytes of c for a snapshot: the same state gives the same bytes. It fails with ErrTooLarge.
 func EncodeState(c *spec.Cluster) ([]byte, error) {
-	return encodeFrame(kindState, c, MaxStateBytes)
+	return encodeFrame(kindState, chooseVersion(c), c, MaxStateBytes)
 }
 
 // storedState reads the apps as a map, so that the decoder refuses their unknown fields too.

@@ -77,7 +77,7 @@ func (c *Cluster) SiteOf(name string) Site {
 func (c *Cluster) findCurrentApp(name string) App {
 	app := c.Apps.Get(name)
 	for range c.Apps.Len() { // stopped apps could name each other
-		next, exists := c.Apps.Lookup(app.Saved().ReplacedBy)
+		next, exists := c.Apps.Lookup(app.ReplacedBy)
 		if !app.Stopped || !exists || next.ProjectName() != app.ProjectName() {
 			break
 		}

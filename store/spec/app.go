@@ -104,6 +104,7 @@ type App struct {
 	Process Process `json:"process,omitzero"`
 	Care
 	Standing
+	Saved `json:"-"` // only savedcodec.go uses Process.AsRead, its stored form
 }
 
 // Standing is what the state machine keeps of an app. What a proposer sets there is ignored.
@@ -189,7 +190,8 @@ func (a App) Clone() App {
 	a.Env = maps.Clone(a.Env)
 	a.Listen = slices.Clone(a.Listen)
 	a.Learned, a.Borrowed = slices.Clone(a.Learned), slices.Clone(a.Borrowed)
-	a.Process.FilterEnv, a.Process.Typed = slices.Clone(a.Process.FilterEnv), slices.Clone(a.Process.Typed)
+	a.Process.FilterEnv, a.Process.AsRead = slices.Clone(a.Process.FilterEnv), slices.Clone(a.Process.AsRead)
+	a.Saved = a.Saved.Clone()
 	a.Process.SecretEnv = maps.Clone(a.Process.SecretEnv)
 	a.Restart.StopExitCodes = slices.Clone(a.Restart.StopExitCodes)
 	a.Restart.Watch = slices.Clone(a.Restart.Watch)
@@ -204,7 +206,7 @@ func (a App) Clone() App {
 }
 
 // SameProcess reports whether a worker started for a can stay for b: whether they agree in every field that a
-// running process depends on. Workers, Stopped, Order, Namespace, Process.Environment, Process.Typed, Balance, Clients, Web, Placement, the operator that deployed its files, and the fields of the state machine
+// running process depends on. Workers, Stopped, Order, Namespace, Process.Environment, Saved, Balance, Clients, Web, Placement, the operator that deployed its files, and the fields of the state machine
 // are not among them.
 func (a App) SameProcess(b App) bool {
 	return bytes.Equal(a.process(), b.process())
@@ -214,7 +216,8 @@ func (a App) SameProcess(b App) bool {
 // the cluster stores: an empty list and an absent one are the same there.
 func (a App) process() []byte {
 	a.Workers, a.Stopped, a.Order, a.Namespace, a.Process.Environment, a.Standing = 0, false, "", "", "", Standing{}
-	a.Process.Typed, a.Wave = nil, Wave{}
+	a = a.WithSaved(Saved{})
+	a.Wave = Wave{}
 	a.Balance, a.Clients, a.Web, a.Placement, a.Bundle = Balance{}, Clients{}, Web{}, Placement{}, a.Bundle.processFields()
 	text, err := json.Marshal(a)
 	if err != nil {

@@ -110,8 +110,7 @@ func (a App) WithFoundData(m DataMap) App {
 
 // FollowsData reports whether the app has one worker, and its operator has left it to meshnode whether that is pinned.
 func (a App) FollowsData() bool {
-	saved := a.Saved()
-	return a.Placement.IsSingle() && slices.Contains(saved.Defaults, PinnedOverride) && !slices.Contains(saved.Overrides, PinnedOverride)
+	return a.Placement.IsSingle() && slices.Contains(a.Defaults, PinnedOverride) && !slices.Contains(a.Overrides, PinnedOverride)
 }
 
 // OwnsFoundData reports whether its project's undeclared data must be where the app is. That is not so for a job or a queue's worker

@@ -88,8 +88,8 @@ func TestCopiesShareNoMemory(t *testing.T) {
 }
 
 func TestEveryFieldOfAnAppCounts(t *testing.T) {
-	const noSetting = "Standing Bundle.Files Bundle.Bytes Bundle.Revision Bundle.By Bundle.Build "
-	const noProcess = noSetting + "Workers Stopped Order Namespace Process.Environment Process.Typed Balance Clients Web Placement Wave"
+	const noSetting = "Standing Bundle.Files Bundle.Bytes Bundle.Revision Bundle.By Bundle.Build Saved.Marks Process.AsRead "
+	const noProcess = noSetting + "Workers Stopped Order Namespace Process.Environment Saved Balance Clients Web Placement Wave"
 	const scaled = "Workers Stopped Care.Placement Standing.Learned Standing.Borrowed Standing.Placed Standing.Ran"
 	eachField(func(path string, a App) {
 		equal(t, path+" is taken by Scaled", !reflect.DeepEqual(App{}.Scaled(a), App{}), isUnder(path, scaled))
@@ -97,7 +97,7 @@ func TestEveryFieldOfAnAppCounts(t *testing.T) {
 		base := App{Care: Care{Bundle: Bundle{Name: "n"}}} // the other fields of a bundle mean nothing without a name
 		a.Bundle.Name += "n"
 		equal(t, path+" keeps the process", base.SameProcess(a), isUnder(path, noProcess))
-		if !isUnder(path, "Standing.Step") {
+		if !isUnder(path, "Standing.Step Process.AsRead") {
 			var back App
 			text, err := json.Marshal(a)
 			equal(t, path, err, nil)
@@ -106,9 +106,9 @@ func TestEveryFieldOfAnAppCounts(t *testing.T) {
 		}
 		equal(t, path+" keeps the settings", base.SameSettings(a), isUnder(path, noSetting))
 	})
-	a := App{Order: OrderRestart, Process: Process{Typed: []string{"a", "b"}}}
+	a := App{Order: OrderRestart, Saved: Saved{Overrides: []string{"a", "b"}}}
 	equal(t, "a restart, flags in another order",
-		a.SameSettings(App{Order: OrderStartFirst, Process: Process{Typed: []string{"b", "a"}}}), true)
+		a.SameSettings(App{Order: OrderStartFirst, Saved: Saved{Overrides: []string{"b", "a"}}}), true)
 }
 
 func TestHashCoversAllButTheIndex(t *testing.T) {
@@ -158,7 +158,7 @@ func TestOverrideTakesOnlyItsSetting(t *testing.T) {
 	}
 	equal(t, "a new value", fullApp(1).WithSetting("env.k", fullApp(2)).Env["k"], "xx")
 	a := App{}.WithStage("qa").WithStage("qb").WithOverride("a", true).WithOverride("b", true).WithOverride("a", true)
-	equal(t, "without one", a.WithOverride("b", false).Overrides(), []string{"a"})
-	equal(t, "marks", a.Process.Typed, []string{"stage=qa", "override=b", "override=a"})
+	equal(t, "without one", a.WithOverride("b", false).Overrides, []string{"a"})
+	equal(t, "marks", a.Saved, Saved{Stage: "qa", Overrides: []string{"b", "a"}})
 	equal(t, "no stage", App{}.WithStage("").IsStaged(), false)
 }

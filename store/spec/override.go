@@ -19,17 +19,13 @@ const (
 	CallersOverride  = "callers"
 )
 
-// Overrides returns the keys of the app's overrides.
-func (a App) Overrides() []string { return a.Saved().Overrides }
-
 // WithOverride returns a copy of the app with key marked or unmarked as an override.
 func (a App) WithOverride(key string, on bool) App {
-	saved := a.Saved()
-	saved.Overrides = slices.DeleteFunc(saved.Overrides, func(other string) bool { return other == key })
+	a.Overrides = slices.DeleteFunc(slices.Clone(a.Overrides), func(other string) bool { return other == key })
 	if on {
-		saved.Overrides = append(saved.Overrides, key)
+		a.Overrides = append(a.Overrides, key)
 	}
-	return a.WithSaved(saved)
+	return a
 }
 
 // WithSetting returns a copy of the app with one setting, given by its override key, taken from another version.

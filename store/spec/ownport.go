@@ -27,7 +27,7 @@ func (a App) followsOwnPorts() bool {
 
 // WithOwnPorts returns the app as it runs under a value of SettingOwnPorts. The result must not be stored.
 func (a App) WithOwnPorts(setting string) App {
-	isClosed := setting == OwnPortsClosed || (setting == "" && slices.Contains(a.Process.Typed, closedEntry))
+	isClosed := setting == OwnPortsClosed || (setting == "" && a.Protection.IsClosed)
 	a.Web.OwnPortClosed = a.Web.OwnPortClosed || (isClosed && a.followsOwnPorts())
 	return a
 }

@@ -20,7 +20,6 @@ const (
 	PreviewUser = "preview"
 
 	noIndexHeader = "X-Robots-Tag: noindex"
-	previewEntry  = "preview="
 )
 
 // Limits on the logs of each app of a preview.
@@ -45,26 +44,8 @@ type Preview struct {
 	Password string `json:"password,omitempty"` // of the user `preview`; missing if it is public
 }
 
-// PreviewID returns the ID of the preview to which the app belongs, or "".
-func (a App) PreviewID() string {
-	for _, entry := range a.Process.Typed {
-		id, isMarked := strings.CutPrefix(entry, previewEntry)
-		if isMarked {
-			return id
-		}
-	}
-	return ""
-}
-
 // IsPreview reports whether the app belongs to a preview, as one of its own or as the service of a database.
-func (a App) IsPreview() bool { return a.PreviewID() != "" }
-
-// WithPreviewID returns the app as one of that preview.
-func (a App) WithPreviewID(id string) App {
-	a = a.withoutEntry(previewEntry)
-	a.Process.Typed = append(a.Process.Typed, previewEntry+id)
-	return a
-}
+func (a App) IsPreview() bool { return a.PreviewID != "" }
 
 // HasPreview reports whether a project is a preview.
 func (c *Cluster) HasPreview(project string) bool {
@@ -84,10 +65,9 @@ func (p Preview) OwnsName(app string) bool {
 // Shape returns an app as the preview runs it: with one worker, the preview's user, and nothing that reaches beyond its folders.
 func (p Preview) Shape(app App) App {
 	app = app.Clone()
-	saved := app.Saved()
-	saved.Stage = p.Name
-	saved.Original = p.Of
-	app = app.WithSaved(saved).WithPreviewID(p.ID)
+	app.Stage = p.Name
+	app.Original = p.Of
+	app.PreviewID = p.ID
 	app.Project = p.Project
 	app.Namespace = ""
 	if !app.Bundle.IsZero() {
@@ -187,14 +167,14 @@ func (a App) AsPreviewModel() App {
 		model.Web.Locations[pattern] = location
 	}
 
-	defaults := a.Saved().Defaults
+	model.Defaults = slices.Clone(a.Defaults)
 	model.Env = make(map[string]string)
 	for name, value := range a.Env {
-		if slices.Contains(defaults, VariableOverride+name) {
+		if slices.Contains(a.Defaults, VariableOverride+name) {
 			model.Env[name] = value
 		}
 	}
-	return model.WithSaved(Saved{Defaults: defaults})
+	return model
 }
 
 func (r Rules) withoutValues() Rules {

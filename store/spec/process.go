@@ -45,8 +45,8 @@ type Process struct {
 	SecretEnv map[string]string `json:"secret_env,omitempty"`
 	// Environment is the app file's selected environment: production for env_production. Later commands reuse it; no process depends on it.
 	Environment string `json:"environment,omitempty"`
-	// Typed are the flags that were passed with an app file, like "user=www-data". Later commands reuse them; no process depends on them.
-	Typed []string `json:"typed,omitempty"`
+	// AsRead is what the app remembers of earlier commands, like "user=www-data". No process depends on it.
+	AsRead []string `json:"typed,omitempty"`
 }
 
 // Limits bound one worker with all that it starts; zero means no limit. Memory, CPU and Tasks need cgroup v2 on the node.
@@ -82,7 +82,6 @@ func (p Process) validate() error {
 		oneOf("process.send_proxy", p.SendProxy, SendProxyV1, SendProxyV2, ""),
 		validateList("process.filter_env", p.FilterEnv),
 		matches("process.environment", p.Environment, func(name string) bool { return passable(name) && len(name) <= maxEnvironment }, "cannot be the name of an environment"),
-		validateList("process.typed", p.Typed),
 		validateRange("process.limits.cpu_cores", p.Limits.CPU, 4096),
 	)
 }

@@ -46,29 +46,23 @@ func (c *Cluster) AppsOf(project string) (apps []App) {
 }
 
 // IsStaged reports whether the app belongs to a stage: a separate copy of a project, such as staging.
-func (a App) IsStaged() bool { return a.Stage() != "" }
-
-// Stage returns the stage to which an app was deployed; empty for none.
-func (a App) Stage() string { return a.Saved().Stage }
+func (a App) IsStaged() bool { return a.Stage != "" }
 
 // WithStage returns the app assigned to a stage. It changes nothing if stage is empty or the app already has one.
 func (a App) WithStage(stage string) App {
-	saved := a.Saved()
-	saved.Stage = cmp.Or(saved.Stage, stage)
-	return a.WithSaved(saved)
+	a.Stage = cmp.Or(a.Stage, stage)
+	return a
 }
 
 // SameSettings reports whether replacing a with b would change nothing. It ignores a one-time restart order (which Lasting drops),
 // cluster-managed state (Standing), upload metadata such as the deploying user, and the order of saved flags.
 func (a App) SameSettings(b App) bool {
 	a.Order = a.Order.Lasting()
-	if !a.SameProcess(b) {
+	if !a.SameProcess(b) || !a.hasSameSettings(b.Saved) {
 		return false
 	}
 	a.Standing, a.Bundle = b.Standing, b.Bundle
-	a, b = a.withoutReleaseMarks(), b.withoutReleaseMarks()
-	a.Process.Typed, b.Process.Typed = slices.Sorted(slices.Values(a.Process.Typed)), slices.Sorted(slices.Values(b.Process.Typed))
-	return len(Diff(a, b)) == 0
+	return len(Diff(a.WithSaved(Saved{}), b.WithSaved(Saved{}))) == 0
 }
 
 // HaveSharedPath reports whether two apps have a shared path (a path that persists across releases) in common.

@@ -1,94 +1,84 @@
 package spec
 
 import (
+	"maps"
 	"slices"
-	"strings"
 )
 
-// Saved is what an app remembers of earlier commands. It is stored as the list Process.Typed, which every released version carries along.
+// Saved is what an app remembers of earlier commands, and what meshnode has decided for it. No running process depends on it.
 type Saved struct {
-	Flags     []string // given beside an app file, like "user=www-data"; also entries of later versions
-	Shared    []string // of -shared
-	Build     string   // of -build
-	Overrides []string // keys of the settings that take precedence over the app file
+	// Flags were given beside an app file, by name, like "user". Later commands reuse them.
+	Flags map[string]string
+	// SharedByFlag and BuildByFlag are the values of -shared and -build that were given beside an app file.
+	SharedByFlag []string
+	BuildByFlag  string
+	// Overrides are the keys of the settings that take precedence over the app file.
+	Overrides []string
 	// Defaults are the keys of the settings that meshnode has chosen. It is nil for an app that has no such record.
-	Defaults   []string
-	Stage      string
-	ReplacedBy string // the app that a deploy has put in this one's place
+	Defaults []string
+	// PM2Digests has a digest of each setting that PM2's command made at the last deploy. A viewer may not read the values.
+	PM2Digests map[string]string
+
+	// ListedIn is what has listed the app at its last deploy: an app file or Procfile with its origin; NoFile for neither.
+	ListedIn string
+	// IsRemoved is true if a deploy has stopped the app, because that file no longer lists it.
+	IsRemoved bool
+	// ReplacedBy is the app that a deploy has put in this one's place.
+	ReplacedBy string
+
+	// Stage is the stage to which the app was deployed, and Original the project that the stage copies.
+	Stage    string
+	Original string
+	// SharedEnv are the variables that the stage may have in common with production.
+	SharedEnv []string
+	// HasSchedules is true if the operator has asked for the schedules of the stage's jobs.
+	HasSchedules bool
+	// PreviewID is the ID of the preview to which the app belongs.
+	PreviewID string
+
 	Scaling    Scaling
-	Original   string   // the project that a stage copies
-	SharedEnv  []string // the variables that a stage may have in common with production
-	File       string   // what has listed the app at its last deploy: an app file or Procfile with its origin; NoFile for neither
-	IsRemoved  bool     // a deploy has stopped the app, because File no longer lists it
+	Protection Protection
+	Marks      Marks
 }
 
-// Saved decodes Process.Typed.
-func (a App) Saved() (s Saved) {
-	for _, entry := range a.Process.Typed {
-		name, value, _ := strings.Cut(entry, "=")
-		switch name {
-		case "shared":
-			s.Shared = append(s.Shared, value)
-		case "build":
-			s.Build = value
-		case "override":
-			s.Overrides = append(s.Overrides, value)
-		case "defaults":
-			s.Defaults = append([]string{}, strings.Fields(value)...)
-		case "stage":
-			s.Stage = value
-		case "replaced-by":
-			s.ReplacedBy = value
-		case "original":
-			s.Original = value
-		case "shared-env":
-			s.SharedEnv = append(s.SharedEnv, value)
-		case "file":
-			s.File = value
-		case "removed":
-			s.IsRemoved = true
-		case "chosen", "clue", "seen", "former", "observing":
-			s.Scaling.decode(name, value)
-		default:
-			s.Flags = append(s.Flags, entry)
-		}
-	}
+// Marks describe one change of an app. They are no settings.
+type Marks struct {
+	// IsDeploy is true if the last change was a deploy of the app's folder, and not only one of settings.
+	IsDeploy bool
+	// Untried is the release that skips the trial of its front page.
+	Untried uint64
+	// Run is the release at which a job runs at once.
+	Run uint64
+}
+
+// IsEmpty reports whether the app remembers nothing.
+func (s Saved) IsEmpty() bool { return len(s.encode()) == 0 }
+
+// Clone returns a deep copy.
+func (s Saved) Clone() Saved {
+	s.Flags = maps.Clone(s.Flags)
+	s.SharedByFlag = slices.Clone(s.SharedByFlag)
+	s.Overrides = slices.Clone(s.Overrides)
+	s.Defaults = slices.Clone(s.Defaults)
+	s.PM2Digests = maps.Clone(s.PM2Digests)
+	s.SharedEnv = slices.Clone(s.SharedEnv)
+	s.Scaling.Clues = slices.Clone(s.Scaling.Clues)
+	s.Protection.NewHosts = slices.Clone(s.Protection.NewHosts)
 	return s
 }
 
-// WithSaved returns the app with s as its Process.Typed.
+// WithSaved returns the app with s in place of all that it remembers.
 func (a App) WithSaved(s Saved) App {
-	a.Process.Typed = append(slices.Clone(s.Flags), s.Scaling.encode()...)
-	add := func(name string, values ...string) {
-		for _, value := range values {
-			if value != "" {
-				a.Process.Typed = append(a.Process.Typed, name+"="+value)
-			}
-		}
-	}
-	add("stage", s.Stage)
-	add("override", s.Overrides...)
-	add("shared", s.Shared...)
-	add("build", s.Build)
-	add("replaced-by", s.ReplacedBy)
-	add("original", s.Original)
-	add("shared-env", s.SharedEnv...)
-	add("file", s.File)
-	if s.IsRemoved {
-		add("removed", "true")
-	}
-	if s.Defaults != nil {
-		a.Process.Typed = append(a.Process.Typed, "defaults="+strings.Join(s.Defaults, " "))
-	}
+	a.Saved = s
+	a.Process.AsRead = nil
 	return a
 }
 
 // WithSuccessor records which app has replaced this one. An empty name removes the record.
 func (a App) WithSuccessor(name string) App {
-	saved := a.Saved()
-	saved.ReplacedBy = name
-	return a.WithSaved(saved)
+	a.ReplacedBy = name
+	return a
 }
 
 // HasLeftItsFile reports whether a deploy has stopped the app, because its app file no longer lists it.
-func (a App) HasLeftItsFile() bool { return a.Stopped && a.Saved().IsRemoved }
+func (a App) HasLeftItsFile() bool { return a.Stopped && a.IsRemoved }

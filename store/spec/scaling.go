@@ -34,24 +34,18 @@ type Scaling struct {
 	Former string
 }
 
-const observingEntry = "observing=true"
-
-// Scaling returns the app's record.
-func (a App) Scaling() Scaling { return a.Saved().Scaling }
-
 // WithScaling returns the app with s as its record.
 func (a App) WithScaling(s Scaling) App {
-	saved := a.Saved()
-	saved.Scaling = s
-	return a.WithSaved(saved)
+	a.Scaling = s
+	return a
 }
 
-// IsObserved is a cheap form of Scaling().Observing.
-func (a App) IsObserved() bool { return slices.Contains(a.Process.Typed, observingEntry) }
+// IsObserved reports whether the leader has yet to look at a running worker.
+func (a App) IsObserved() bool { return a.Scaling.Observing }
 
-// WithObserving returns the app with Scaling().Observing set or cleared.
+// WithObserving returns the app with Scaling.Observing set or cleared.
 func (a App) WithObserving(on bool) App {
-	s := a.Scaling()
+	s := a.Scaling
 	s.Observing = on
 	if !on && s.Chosen == EveryCore { // once final, it is simply the default
 		s.Chosen = ""
@@ -64,18 +58,18 @@ func (a App) StartsAlone() bool { return a.Placement.Total == 0 && a.IsObserved(
 
 // IsLimited reports whether the app has one worker because meshnode has chosen so.
 func (a App) IsLimited() bool {
-	return a.Placement.IsSingle() && a.Scaling().Chosen == OneWorker && !slices.Contains(a.Overrides(), TotalOverride)
+	return a.Placement.IsSingle() && a.Scaling.Chosen == OneWorker && !slices.Contains(a.Overrides, TotalOverride)
 }
 
 // WithFormerServer records where the sessions are, if the change from old gives a running single worker a sticky cookie.
 func (a App) WithFormerServer(old App) App {
-	s := a.Scaling()
+	s := a.Scaling
 	before := s.Former
 	s.Former = ""
 	switch {
 	case a.Web.Sticky != StickyCookie || !a.SameProcess(old) || old.Stopped:
 	case old.Web.Sticky == StickyCookie:
-		s.Former = old.Scaling().Former
+		s.Former = old.Scaling.Former
 	case old.Placement.IsSingle():
 		for node := range old.Placed {
 			s.Former = fmt.Sprint(old.Release, "@", node)
@@ -89,43 +83,9 @@ func (a App) WithFormerServer(old App) App {
 
 // FormerServer returns the server whose first worker has the sessions from before the sticky cookie, or "".
 func (a App) FormerServer() string {
-	node, isCurrent := strings.CutPrefix(a.Scaling().Former, fmt.Sprint(a.Release, "@"))
+	node, isCurrent := strings.CutPrefix(a.Scaling.Former, fmt.Sprint(a.Release, "@"))
 	if !isCurrent {
 		return ""
 	}
 	return node
-}
-
-func (s *Scaling) decode(name, value string) {
-	switch name {
-	case "chosen":
-		s.Chosen = Spread(value)
-	case "former":
-		s.Former = value
-	case "observing":
-		s.Observing = true
-	default:
-		kind, source, _ := strings.Cut(value, ":")
-		s.Clues = append(s.Clues, Clue{Kind: kind, Source: source, IsSeen: name == "seen"})
-	}
-}
-
-func (s Scaling) encode() (entries []string) {
-	if s.Chosen != "" {
-		entries = append(entries, "chosen="+string(s.Chosen))
-	}
-	for _, c := range s.Clues {
-		name := "clue="
-		if c.IsSeen {
-			name = "seen="
-		}
-		entries = append(entries, name+c.Kind+":"+c.Source)
-	}
-	if s.Former != "" {
-		entries = append(entries, "former="+s.Former)
-	}
-	if s.Observing {
-		entries = append(entries, observingEntry)
-	}
-	return entries
 }

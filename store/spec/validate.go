@@ -38,6 +38,7 @@ func (a App) Validate() error {
 		a.validateDir(),
 		a.validateEnv(),
 		a.validateSecrets(),
+		a.Saved.validate(),
 		validateRange("workers", float64(a.Workers), MaxWorkers),
 		oneOf("mode", a.Mode, ModeAuto, ModeCluster, ModeSocket, ModePort),
 		oneOf("order", a.Order, OrderStartFirst, OrderStopFirst, OrderRestart),

@@ -21,7 +21,6 @@ type Socket struct {
 	Cookie uint64     // unique ID, never reused
 	Addr   netip.Addr // local address
 	Port   uint16     // local port
-	Peer   netip.Addr // remote address
 	Inode  uint32     // 0 if no process holds the socket
 	Listen bool       // a listener rather than a connection
 }
@@ -38,25 +37,6 @@ func ListenAddrs(port uint16) (addrs []netip.Addr, err error) {
 		}
 	}
 	return addrs, err
-}
-
-// FindOutsidePeer returns the other end of an open or lately closed connection of a local port, unless all are on the loopback.
-func FindOutsidePeer(port uint16) (netip.Addr, error) {
-	all, err := listSockets(^uint32(1 << tcpListen))
-	for _, s := range all {
-		if s.Port == port && !s.Peer.IsLoopback() && !s.Peer.IsUnspecified() {
-			return s.Peer, nil
-		}
-	}
-	return netip.Addr{}, err
-}
-
-// peerAddr reads the destination address, which follows the source address.
-func peerAddr(msg []byte) netip.Addr {
-	if msg[0] == unix.AF_INET {
-		return netip.AddrFrom4([4]byte(msg[24:]))
-	}
-	return netip.AddrFrom16([16]byte(msg[24:])).Unmap()
 }
 
 // localAddr reads the source address of a struct inet_diag_msg, at offset 8 after a four-byte header and two ports.
@@ -85,7 +65,7 @@ func listSockets(states uint32) ([]Socket, error) {
 		}
 		for _, m := range msgs {
 			if b := m.Data; len(b) >= diagMessageSize {
-				out = append(out, Socket{Cookie: cookieOf(b), Addr: localAddr(b), Peer: peerAddr(b),
+				out = append(out, Socket{Cookie: cookieOf(b), Addr: localAddr(b),
 					Port:  binary.BigEndian.Uint16(b[diagPortOffset:]),
 					Inode: binary.NativeEndian.Uint32(b[diagInodeOffset:]), Listen: b[diagStateOffset] == tcpListen})
 			}

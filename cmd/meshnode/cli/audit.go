@@ -59,7 +59,7 @@ func auditVerb() verb {
 // empty for all others: the node sees their refusals itself.
 func changeName(verb string, in input) string {
 	switch verb {
-	case "start", "deploy", "serve", "apply", "reload", "restart", "scale", "stop", "delete", "rollback", "promote", "change", "split",
+	case "start", "deploy", "serve", "apply", "reload", "restart", "scale", "stop", "delete", "rollback", "promote", "change",
 		"flush", "reloadLogs", "reset", "signal", "purge":
 		return verb
 	case "snapshot":

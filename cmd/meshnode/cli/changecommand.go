@@ -138,9 +138,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		c.newCaller(client).LogResolved(resolved)
 		app := resolved.App
 		if len(sharedEnv) > 0 {
-			saved := app.Saved()
-			saved.SharedEnv = release.UpdateSharedEnv(saved.SharedEnv, sharedEnv)
-			app = app.WithSaved(saved)
+			app.SharedEnv = release.UpdateSharedEnv(app.SharedEnv, sharedEnv)
 		}
 		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {

@@ -16,7 +16,6 @@ import (
 
 func (d *dbCommand) create(ctx context.Context) error {
 	_, err := d.findDatabase(ctx)
-	err = cmp.Or(err, d.Client.CheckStageRules(ctx))
 	if err != nil {
 		return err
 	}

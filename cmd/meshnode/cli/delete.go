@@ -37,11 +37,5 @@ func sendPurge(ctx context.Context, client *api.Client, name string) (api.Change
 }
 
 func sendDelete(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-	known, _ := client.Apps(ctx, []string{name}) // the deletion reports an error
-	if len(known[name].Process.SecretEnv) > 0 {
-		if err := client.CheckStageRules(ctx); err != nil {
-			return api.Change{}, err
-		}
-	}
 	return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 }

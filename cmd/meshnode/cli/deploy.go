@@ -67,6 +67,7 @@ func deployVerb() verb {
 				f.request.Project = name
 				return spec.ValidateProject(name)
 			})
+			fs.BoolVar(&f.request.Isolate, "isolate", false, "give a project that still runs as root its own user, and close its sites' ports")
 			fs.BoolVar(&f.request.DryRun, "dry-run", false, "build and show what would change, without uploading anything")
 			fs.Func("stage", "`name` deploy a separate copy of the project, like staging, with its own apps, hosts and data",
 				func(name string) error {
@@ -182,7 +183,7 @@ func newDeployWording(plan planning.Plan) wording {
 	done := func(o rollout.Outcome) string {
 		app, remove := plan.Find(o.App).Want, "meshnode delete "+release.QuoteFullName(plan.Project, o.App)
 		switch {
-		case app.Saved().ReplacedBy != "":
+		case app.ReplacedBy != "":
 			return o.App + ": is replaced and stopped; once you need no rollback: " + remove
 		case app.HasLeftItsFile():
 			return o.App + ": is no longer in the file, and is stopped with its data and secrets; to remove it: " + remove

@@ -35,8 +35,8 @@ func sampleValues() map[string]string {
 		"max-body": "10M -host a.example", "access-log": " -host a.example", "rate-limit": "9/m -host a.example",
 		"compress": " -host a.example", "cache": " -host a.example", "maintenance-page": "down.html -host a.example",
 		"response-timeout": "9s -host a.example", "client-ca": "ca.pem -host a.example", "header": "X-A:b -host a.example", "request-header": "X-A:b -host a.example", "strip-path": " -host a.example",
-		"no-own-port": " -host a.example",
-		"allow":       "10.0.0.0/8 -host a.example", "deny": "10.0.0.1 -host a.example", "basic-auth": "ann:x -host a.example", "redirect": "/a=/b -host a.example", "cwd": "sub", "shared": "uploads", "build": "true",
+		"no-own-port": " -host a.example", "own-port": " -host a.example",
+		"allow": "10.0.0.0/8 -host a.example", "deny": "10.0.0.1 -host a.example", "basic-auth": "ann:x -host a.example", "redirect": "/a=/b -host a.example", "cwd": "sub", "shared": "uploads", "build": "true",
 	}
 }
 
@@ -85,9 +85,7 @@ func TestOptionsPersist(t *testing.T) {
 		app := normalizeApp(f.started[0].App)
 		delete(app.Env, "NODE_ENV") // only a first deploy sets these
 		delete(app.Env, "PORT")
-		app.Process.Typed = slices.DeleteFunc(app.Process.Typed, func(entry string) bool { // these say what meshnode has chosen
-			return strings.HasPrefix(entry, "defaults=") || strings.HasPrefix(entry, "chosen=") || strings.HasPrefix(entry, "observing=")
-		})
+		app.Defaults, app.Scaling.Chosen, app.Scaling.Observing = nil, "", false // these say what meshnode has chosen
 		return app
 	}
 	expectSame := func(line string, want, got spec.App) {

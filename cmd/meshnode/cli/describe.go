@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -82,9 +81,6 @@ func (t *target) describe(ctx context.Context, c *console, client *api.Client, a
 // recheckData replaces the findings of the last scan of the app's data with those of a new one.
 func recheckData(ctx context.Context, c *console, client *api.Client, d *api.Description, app string) {
 	found, err := api.Ask(ctx, client, api.OpCheckData, api.None{}, app)
-	if problem, ok := errors.AsType[*api.Error](err); ok && problem.Reason == api.ReasonUnknownRoute { // an older release cannot tell
-		return
-	}
 	if api.CodeOf(err) == api.CodeForbidden { // a certificate for previews gets the last scan
 		return
 	}
@@ -226,8 +222,8 @@ func specTable(d api.Description) string {
 	}
 	row("release", release)
 	for _, r := range [][2]string{{"project", s.Project}, {"site", strings.Join(s.URLs, " ")}, {"step", s.Step},
-		{"replaced by", a.Saved().ReplacedBy}, {"detected", d.Kind}, {"built", built[d.BuildOn]},
-		{"set by flags", strings.Join(a.Overrides(), ", ")}} {
+		{"replaced by", a.ReplacedBy}, {"detected", d.Kind}, {"built", built[d.BuildOn]},
+		{"set by flags", strings.Join(a.Overrides, ", ")}} {
 		if r[1] != "" {
 			row(r[0], r[1])
 		}
@@ -298,7 +294,7 @@ func settingsTable(a spec.App, definedBy string) string {
 		if s.To == "" || s.Key == "client_ca" { // that is a whole certificate
 			s.To = "(not shown)"
 		}
-		if (s.Key == "instances" || s.Key == "total") && !slices.Contains(a.Overrides(), s.Key) { // scale leaves no record
+		if (s.Key == "instances" || s.Key == "total") && !slices.Contains(a.Overrides, s.Key) { // scale leaves no record
 			s.Origin += ", or scale"
 		}
 		t.Row(s.Key, s.Origin, s.To)

@@ -72,7 +72,7 @@ const optionLines = `
 -rate-limit 100/m -host a.b|-rate-limit 50/10s -host a.b|-rate-limit 10r/s -host a.b|-rate-limit 100 -host a.b|-rate-limit 5/m
 -serves true -mode port -port 80|-serves true -port 80|-connect 5433 -port 80
 -one-primary -serves true -mode port -port 80 -total 1|-one-primary -port 80|-serves redis-primary -mode port -port 80 -i 2
--no-own-port -host a.b|-no-own-port
+-no-own-port -host a.b|-no-own-port|-own-port -host a.b|-no-own-port -own-port -host a.b
 -cache -host a.b|-cache
 -caller blog -caller wiki -host a.b
 -assets /assets/=dist/assets -assets /=out -host a.b|-assets /a=b|-assets dist -host a.b|-assets a=b -host a.b|-assets /a= -host a.b

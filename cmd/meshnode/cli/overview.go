@@ -14,7 +14,7 @@ type commandGroup struct{ title, names string }
 func commandGroups() []commandGroup {
 	return []commandGroup{
 		{"Daily commands", "init deploy rollback status logs events dashboard describe exec change scale reload"},
-		{"Apps", "start stop restart delete list releases promote preview db data split env serve run signal reset pid purge"},
+		{"Apps", "start stop restart delete list releases promote preview db data env serve run signal reset pid purge"},
 		{"App files", "validate plan apply import"},
 		{"Diagnosis", "doctor routes top explain audit flush reloadLogs"},
 		{"Servers", "server members drain leave force-leave token admit"},

@@ -65,7 +65,7 @@ func formatPlacedServers(a spec.App) string {
 }
 
 func addScalingRow(row func(name, value string), app spec.App) {
-	_, clues := evidence.Judge(app.Scaling().Clues)
+	_, clues := evidence.Judge(app.Scaling.Clues)
 	if len(clues) > 0 {
 		reason, _ := evidence.Explain(clues, nil)
 		row("limit to scaling", reason)

@@ -100,7 +100,7 @@ func (p *previewCommand) findProject(ctx context.Context, c *console, client *ap
 }
 
 func (p *previewCommand) list(ctx context.Context, c *console, client *api.Client) error {
-	all, err := release.AskForPreviews(ctx, client, api.OpPreviews, api.None{})
+	all, err := api.Ask(ctx, client, api.OpPreviews, api.None{})
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (p *previewCommand) delete(ctx context.Context, c *console, client *api.Cli
 	if err != nil {
 		return err
 	}
-	deleted, err := release.AskForPreviews(ctx, client, api.OpDeletePreview, api.PreviewRequest{Of: of, Name: p.name})
+	deleted, err := api.Ask(ctx, client, api.OpDeletePreview, api.PreviewRequest{Of: of, Name: p.name})
 	switch {
 	case err != nil:
 		return err
@@ -199,7 +199,7 @@ func (p *previewCommand) set(ctx context.Context, c *console, client *api.Client
 	if err != nil {
 		return err
 	}
-	s, err := release.AskForPreviews(ctx, client, api.OpPreviewSettings, p.settings)
+	s, err := api.Ask(ctx, client, api.OpPreviewSettings, p.settings)
 	if err != nil {
 		return err
 	}

@@ -82,5 +82,9 @@ func keyRow(o appfile.Option, startFlags *flag.FlagSet) string {
 	if len(keys) > 1 {
 		aliases = "`" + strings.Join(keys[1:], "`, `") + "`"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", keys[0], aliases, flagName, text)
+	key := "" // a flag may have none
+	if len(keys) > 0 {
+		key = "`" + keys[0] + "`"
+	}
+	return fmt.Sprintf("| %s | %s | %s | %s |\n", key, aliases, flagName, text)
 }

@@ -173,7 +173,7 @@ func TestExecPassesCommandAndExitCode(t *testing.T) {
 }
 
 func TestServersThatAreTooOldAreRefused(t *testing.T) {
-	const remedy = "too old for this one; upgrade all servers to 837473bd first"
+	const remedy = "too old for this one; upgrade all servers to 0.1.0 first"
 	reqs := make(requests, 4)
 	upgrade, lowLevel := capture(reqs, api.OpUpgrade, api.Upgrade{}), always(api.OpProjects, api.Projects{Level: feature.Oldest - 1})
 	term := mockTerm(t, upgrade, lowLevel, always(api.OpStatus, api.Status{}))
@@ -182,7 +182,7 @@ func TestServersThatAreTooOldAreRefused(t *testing.T) {
 	term.check(t, "deploy shop", exitRefused, remedy)
 
 	withMember := func(status string) *terminal {
-		return mockTerm(t, upgrade, lowLevel, always(api.OpTryUser, api.Check{}), always(api.OpUpgradeStatus, api.Upgrade{}),
+		return mockTerm(t, upgrade, lowLevel, always(api.OpMatchProduction, api.KeptAnswer{}), always(api.OpUpgradeStatus, api.Upgrade{}),
 			always(api.OpIdentify, api.Identity{}), always(api.OpStatus, api.Status{Members: []api.MemberStatus{{Status: status}}}))
 	}
 	withMember("alive").check(t, "upgrade /new", exitRefused, "another server runs a version of meshnode that is "+remedy)
@@ -194,7 +194,7 @@ func TestUpgradeReportsItsEnd(t *testing.T) {
 	reqs := make(requests, 4)
 	begun := api.Upgrade{Version: "v2", Running: true}
 	term := mockTerm(t, capture(reqs, api.OpUpgrade, begun), always(api.OpUpgradeStatus, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
-		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpTryUser, api.Check{}), always(api.OpStatus, api.Status{}),
+		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpMatchProduction, api.KeptAnswer{}), always(api.OpStatus, api.Status{}),
 		always(api.OpIdentify, api.Identity{}), always(api.OpProjects, api.Projects{Level: feature.Oldest}))
 	const takesOver = "v2 is able to run here, and takes over\n"
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)

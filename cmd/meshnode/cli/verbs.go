@@ -49,7 +49,7 @@ func verbs() []verb {
 		runVerb(), startVerb(), deployVerb(), serveVerb(), listVerb(), statusVerb(), topVerb(), dashboardVerb(), eventsVerb(),
 		routesVerb(), doctorVerb(), describeVerb(), explainVerb(), logsVerb(), flushVerb(), reloadLogsVerb(), reloadVerb(),
 		restartVerb(),
-		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), splitVerb(), envVerb(),
+		changeVerb(), releasesVerb(), promoteVerb(), rollbackVerb(), scaleVerb(), stopVerb(), deleteVerb(), envVerb(),
 		execVerb(), purgeVerb(), dataVerb(), dbVerb(), previewVerb(), pidVerb(), signalVerb(), resetVerb(),
 		initVerb(), importVerb(), validateVerb(), planVerb(), applyVerb(), startupVerb(), unstartupVerb(), membersVerb(), admitVerb(),
 		tokenVerb(), keyVerb(), certVerb(), hostVerb(), setVerb(), auditVerb(), operatorVerb(), contextVerb(), whoamiVerb(),

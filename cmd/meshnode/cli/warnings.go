@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/appfile"
 	"meshnode/store/spec"
 )
@@ -52,11 +51,10 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 		return err
 	}
 	setting := status.Settings[spec.SettingOwnPorts]
-	isNewClosed := setting == "" && closesNewPorts(ctx, client)
 	c.warnedOfOwnPort = make(map[string]bool)
 	for _, app := range apps {
 		old, exists := current[app.Name]
-		if !exists && isNewClosed {
+		if !exists && setting == "" {
 			app = app.WithOwnPorts(spec.OwnPortsClosed)
 		}
 		app = app.WithOwnPorts(setting)
@@ -69,12 +67,6 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 		}
 	}
 	return nil
-}
-
-// closesNewPorts reports whether the servers close the port of a new site without the setting own_ports. In doubt, the warning stays.
-func closesNewPorts(ctx context.Context, client *api.Client) bool {
-	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
-	return err == nil && projects.Level.Supports(feature.Protection)
 }
 
 func warnOfExposedPorts(c *console, apps []spec.App) {

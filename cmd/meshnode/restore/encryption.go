@@ -38,10 +38,6 @@ func encrypt(ctx context.Context, client *api.Client, dst io.Writer) (io.WriteCl
 		stanza := age.Stanza(sealed)
 		return []*age.Stanza{&stanza}, nodeErr
 	}))
-	if api.CodeOf(nodeErr) == api.CodeNotFound {
-		return nil, api.Errorf(api.CodeOutdated, "add -plain, which that version can restore too, or first run: meshnode server upgrade",
-			"the server runs an older version of meshnode, which cannot encrypt a snapshot")
-	}
 	if nodeErr != nil {
 		return nil, nodeErr
 	}
@@ -53,7 +49,7 @@ func (k Keys) askNode(ctx context.Context, stanzas []*age.Stanza) ([]byte, error
 		return nil, age.ErrIncorrectIdentity
 	}
 	opened, err := api.Ask(ctx, k.Client, api.OpOpenSnapshotKey, api.SealedSnapshotKey(*stanzas[0]))
-	if err != nil && api.CodeOf(err) != api.CodeNotFound { // an older server opens nothing, but -key-file does
+	if err != nil {
 		return nil, err
 	}
 	if len(opened.Key) == 0 {

@@ -2,117 +2,128 @@ package deployment
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/findings"
 	"meshnode/store/spec"
 )
 
-// Convert records in the apps what the servers' answer to the query allows.
-func Convert(wanted []DesiredApp, renamed map[string]string, state *spec.Cluster, query api.ObstacleQuery, found api.Obstacles) {
-	for _, name := range query.RootApps {
-		if hasFailedAsOwnUser(state, name) {
-			found.Loss = cmp.Or(found.Loss, "its previous release has failed with its own user")
-		}
-	}
-	for _, w := range wanted {
-		if old := state.Apps.Get(w.App.Name); old.Process.User != "" &&
-			!old.Stopped &&
-			!old.Bundle.IsZero() &&
-			!old.HasOwnUser() {
-			found.Loss = cmp.Or(found.Loss, "the workers of "+old.Name+" run as "+old.Process.User+", and would lose their files meanwhile")
-		}
-	}
-	for i, w := range wanted {
-		p := w.App.Protection()
-		if query.Project != "" && found.IsAffected && !w.App.Bundle.IsZero() {
-			p.HasOwnUser, p.RootReason = found.Loss == "", spec.Clip(found.Loss, spec.MaxWhyBytes)
-		}
-		if site := cmp.Or(renamed[w.App.Name], w.App.Name); slices.Contains(query.OpenSites, site) {
-			p.IsClosed, p.OutsideClient = found.Clients[site] == "", found.Clients[site]
-		}
-		wanted[i].App = w.App.WithProtection(p)
-	}
+// Conversion gives a project the two safe defaults that an older one may lack: its own user, and closed ports. Nothing shows whether a
+// project that has run without them needs root or has clients at its ports, so its operator decides.
+type Conversion struct {
+	state      *spec.Cluster
+	hasConsent bool
+	hasRun     bool          // the project is not new
+	otherUser  string        // describes workers with a user of their choice, which would lose their files meanwhile
+	asRoot     []*DesiredApp // they have no user so far
+	open       []*DesiredApp // their own ports are open, and no setting says so
 }
 
-// NewObstacleQuery returns what the servers must say before the apps of a deploy get their own user and closed ports.
-func NewObstacleQuery(wanted []DesiredApp, renamed map[string]string, state *spec.Cluster) (query api.ObstacleQuery) {
-	hasNewFiles := true // only they replace every worker
-	for _, w := range wanted {
-		app, old := w.App, state.Apps.Get(cmp.Or(renamed[w.App.Name], w.App.Name))
-		p := app.Protection()
-		// A client that comes rarely may not have come since the node's last start.
-		if state.HasUndecidedPort(app) &&
-			!app.Stopped &&
-			(p.OutsideClient == "" || p.OutsideClient == spec.UnknownClient) {
-			query.OpenSites = append(query.OpenSites, old.Name)
+// NewConversion finds the apps of a deploy that lack a safe default. Apply changes them in place.
+func NewConversion(in api.DeployRequest, wanted []DesiredApp, state *spec.Cluster) Conversion {
+	c := Conversion{state: state, hasConsent: in.Isolate}
+	for i, w := range wanted {
+		old, exists := state.Apps.Lookup(cmp.Or(in.Renamed[w.App.Name], w.App.Name))
+		c.hasRun = c.hasRun || exists
+		if hasOtherUser(old) {
+			c.otherUser = fmt.Sprintf("the workers of %s run as %s, and would lose their files meanwhile", old.Name, old.Process.User)
 		}
-		if app.Bundle.IsZero() || app.Stopped {
-			continue
+
+		if c.lacksUser(w.App) {
+			c.asRoot = append(c.asRoot, &wanted[i])
 		}
-		hasNewFiles = hasNewFiles && app.Bundle.Name != old.Bundle.Name
-		if !p.HasOwnUser && app.RunsAsNode() {
-			query.Project = app.Bundle.Project
-			query.Programs = append(query.Programs, app.Command[0])
-			if old.Name != "" {
-				query.RootApps = append(query.RootApps, old.Name)
-			}
+		if state.HasUndecidedPort(w.App) && !w.App.Stopped {
+			c.open = append(c.open, &wanted[i])
 		}
 	}
-	if !hasNewFiles || state.Settings[spec.SettingIsolation] != "" {
-		query.Project, query.RootApps = "", nil
+
+	isDeployed := func(app spec.App) bool { return !app.Bundle.IsZero() }
+	c.hasRun = c.hasRun || slices.ContainsFunc(state.AppsOf(in.Project), isDeployed)
+	return c
+}
+
+func hasOtherUser(app spec.App) bool {
+	isRunning := !app.Stopped && !app.Bundle.IsZero()
+	isRoot := slices.Contains([]string{"", "root", "0"}, app.Process.User)
+	return isRunning && !isRoot && !app.Protection.HasOwnUser
+}
+
+func (c Conversion) lacksUser(app spec.App) bool {
+	isDecided := app.Protection.HasOwnUser || app.IsPreview() || c.state.Settings[spec.SettingIsolation] != ""
+	return !isDecided && !app.Bundle.IsZero() && app.RunsAsNode()
+}
+
+// Query returns what to ask the servers before Apply. Its Project is empty if there is nothing to ask.
+func (c Conversion) Query() (query api.OwnUserQuery) {
+	for _, w := range c.asRoot {
+		query.Project = w.App.Bundle.Project
+		query.Programs = append(query.Programs, w.App.Command[0])
 	}
 	return query
 }
 
-// hasFailedAsOwnUser reports whether the app's last change was a conversion that has been undone. The next deploy then gets through.
-func hasFailedAsOwnUser(state *spec.Cluster, name string) bool {
-	current := state.Apps.Get(name)
-	var last spec.App
-	for _, past := range state.History[name] {
-		if past.App.Release > last.Release && past.App.Bundle.Name != current.Bundle.Name {
-			last = past.App
+// Apply converts the apps, and returns notes for the operator. It refuses a project that has run before, unless the request consents.
+func (c Conversion) Apply(servers api.OwnUserAnswer) (notes []string, err error) {
+	if !servers.IsAffected {
+		c.asRoot = nil
+	}
+
+	obstacle := cmp.Or(servers.Obstacle, c.otherUser)
+	if len(c.asRoot) > 0 && obstacle != "" {
+		notes = append(notes, fmt.Sprintf("root still runs %s, because %s; change that, and deploy with -isolate, or set user: root",
+			joinNames(c.asRoot), obstacle))
+		c.asRoot = nil
+	}
+
+	if len(c.asRoot)+len(c.open) == 0 {
+		return notes, nil
+	}
+	if c.hasRun && !c.hasConsent {
+		return nil, c.refuse()
+	}
+
+	for _, w := range c.asRoot {
+		w.App.Protection.HasOwnUser = true
+		if c.hasRun {
+			w.Renew = w.Renew || !w.App.LooksLikeStep() // with unchanged files, root's workers would stay
+			notes = append(notes, w.App.Name+" gets its project's own user in place of root; user: root undoes that")
 		}
 	}
-	return last.HasOwnUser() && current.Protection().RootReason == ""
+	for _, w := range c.open {
+		w.App.Protection.IsClosed = true
+		notes = append(notes, w.App.Name+": its own port is closed to other machines now; own_port: true opens it")
+	}
+	return notes, nil
 }
 
-// ListUnconverted says why an app's last deploy has left its user or its port as they were.
-func ListUnconverted(state *spec.Cluster, app spec.App) (out []api.Warning) {
-	p := app.Protection()
-	if p.RootReason != "" && app.RunsAsNode() && state.Settings[spec.SettingIsolation] == "" {
-		out = append(out, findings.RootKept.New(findings.Subject(app.ProjectName()), p.RootReason))
+// refuse names both ways on.
+func (c Conversion) refuse() error {
+	var facts, changes, keys, flags []string
+	if len(c.asRoot) > 0 {
+		facts = append(facts, "root still runs "+joinNames(c.asRoot))
+		changes = append(changes, "give the project its own user")
+		keys = append(keys, "user: root")
+		flags = append(flags, "-user root")
 	}
-	switch {
-	case p.OutsideClient == "" || app.Stopped || !state.HasUndecidedPort(app):
-	case p.OutsideClient == spec.UnknownClient:
-		out = append(out, findings.OwnPortUnknown.New(findings.App(app.Name)))
-	default:
-		out = append(out, findings.OwnPortKept.New(findings.About{App: app.Name, Subject: p.OutsideClient}))
+	if len(c.open) > 0 {
+		facts = append(facts, "other machines still reach the own port of "+joinNames(c.open))
+		changes = append(changes, "close the port")
+		keys = append(keys, "own_port: true")
+		flags = append(flags, "-own-port")
 	}
-	return out
+
+	const and = " and "
+	remedy := fmt.Sprintf("to %s, deploy once with -isolate; to keep it as it is, write %s into the app file, or without one pass %s",
+		strings.Join(changes, and), strings.Join(keys, and), strings.Join(flags, " "))
+	return api.Errorf(api.CodeConflict, remedy, "nothing was changed: %s", strings.Join(facts, ","+and))
 }
 
-// ListConversionNotes says what a deploy changes about the users and ports of apps that have run before.
-func ListConversionNotes(wanted []DesiredApp, before *spec.Cluster) (notes []string) {
+func joinNames(wanted []*DesiredApp) string {
+	var names []string
 	for _, w := range wanted {
-		app := w.App
-		old, exists := before.Apps.Lookup(app.Name)
-		if exists &&
-			app.HasOwnUser() &&
-			!old.HasOwnUser() &&
-			app.RunsAsNode() {
-			notes = append(notes, app.Name+" gets its project's own user in place of root; user: root, or -user root, keeps that")
-		}
-		if exists && app.Protection().IsClosed && !old.Protection().IsClosed {
-			notes = append(notes, app.Name+": its own port is closed to other machines now, as none has used it; own_port: true opens it")
-		}
-		for _, finding := range ListUnconverted(before, app) {
-			if note := finding.What + "; " + finding.Remedy; !slices.Contains(notes, note) {
-				notes = append(notes, note)
-			}
-		}
+		names = append(names, w.App.Name)
 	}
-	return notes
+	return strings.Join(names, ", ")
 }

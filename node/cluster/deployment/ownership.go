@@ -14,13 +14,12 @@ type Owner struct {
 	Project string
 	Origins spec.Origins // source repositories or folders; a deliberate takeover also lists the existing project's
 	Folder  string       // of a preview; other projects have their name
-	Splits  bool         // the apps leave their project on purpose
 }
 
 // sharedFolderName names the folder for data that outlasts releases. An app keeps its folder (Bundle.Project) while it stays in its
 // project, because files cannot be moved on all servers at once.
 func (o Owner) sharedFolderName(old spec.App) string {
-	if o.Splits || old.Bundle.Project == "" {
+	if old.Bundle.Project == "" {
 		return cmp.Or(o.Folder, o.Project)
 	}
 	return old.Bundle.Project
@@ -61,7 +60,7 @@ func (o Owner) Check(apps []spec.App, c *spec.Cluster, all api.Projects) error {
 			old := c.Apps.Get(app.Name)
 			changesProject := (old.ProjectName() == p.Name && old.Bundle.Name != app.Bundle.Name) ||
 				(old.Name == "" && p.Name == o.Project)
-			if changesProject && !o.Splits && o.isUnrelatedTo(p, apps) {
+			if changesProject && o.isUnrelatedTo(p, apps) {
 				return api.Errorf(api.CodeConflict, "deploy again with the current version of meshnode, which keeps projects apart",
 					"%s would become part of the project %s, which comes from %s", app.Name, p.Name, p.Source.Origins.Latest())
 			}

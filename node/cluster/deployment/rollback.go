@@ -75,7 +75,7 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []Desi
 // swapSuccessors records that an app which returns has replaced its own successor.
 func swapSuccessors(desired []DesiredApp) {
 	for i, returning := range desired {
-		successor := returning.App.Saved().ReplacedBy
+		successor := returning.App.ReplacedBy
 		j := slices.IndexFunc(desired, func(w DesiredApp) bool { return w.App.Name == successor && w.App.Stopped })
 		if j >= 0 && !returning.App.Stopped {
 			desired[i].App, desired[j].App = returning.App.WithSuccessor(""), desired[j].App.WithSuccessor(returning.App.Name)
@@ -138,7 +138,7 @@ func RestoreRelease(past, cur spec.App) spec.App {
 	app.Stopped = false
 	app.Order = app.Order.Lasting()
 	keptOverrides := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
-	if slices.Contains(cur.Overrides(), spec.StickyOverride) && app.Web.IsHTTP() == cur.Web.IsHTTP() {
+	if slices.Contains(cur.Overrides, spec.StickyOverride) && app.Web.IsHTTP() == cur.Web.IsHTTP() {
 		app, keptOverrides = app.WithSetting(spec.StickyOverride, cur), append(keptOverrides, spec.StickyOverride)
 	}
 	for _, name := range cur.SecretVariables() {
@@ -148,9 +148,10 @@ func RestoreRelease(past, cur spec.App) spec.App {
 		}
 	}
 	for _, key := range keptOverrides {
-		app = app.WithOverride(key, slices.Contains(cur.Overrides(), key))
+		app = app.WithOverride(key, slices.Contains(cur.Overrides, key))
 	}
-	return app.WithProtection(cur.Protection())
+	app.Protection = cur.Protection
+	return app
 }
 
 // WarnOfStrandedFiles warns about replaced apps that a rollback would start with their old placement, away from their files' servers.

@@ -175,7 +175,7 @@ func testHelloResponses(t *testing.T) {
 		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol + 1}, "of the peer protocol"},
 		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol, Unseen: true}, "member false"},
 		{api.Hello{ID: "h1-2", Cluster: "c1", Protocol: protocol}, "member false"},
-		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol, Level: feature.Oldest - 1}, "upgrade all servers to 837473bd"},
+		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol, Level: feature.Oldest - 1}, "upgrade all servers to 0.1.0"},
 		{api.Hello{ID: "h1-1", Protocol: protocol}, errWaits.Error()},
 		{api.Hello{ID: "h1-1", Cluster: "c2", Protocol: protocol, Fresh: true}, "about to give it up"},
 		{api.Hello{ID: "h1-1", Cluster: "c2", Protocol: protocol, Configured: true}, "giving up the empty cluster for c2"},

@@ -3,5 +3,5 @@
 //
 // Concurrency: a Manager is safe for concurrent use. Its methods may block on the disk.
 //
-// Read manager.go, users.go, datafolder.go, limits.go, then single.go and needs.go (converting one project).
+// Read manager.go, users.go, datafolder.go, limits.go, then single.go (converting one project).
 package isolation

@@ -14,7 +14,7 @@ import (
 	"meshnode/node/host/rights"
 )
 
-// A root node that does not isolate everything still isolates each project whose deploy has found that harmless.
+// A root node that does not isolate everything still isolates each new project, and each one whose operator has asked for that.
 
 // IsolatesSingly reports whether each project's own record decides on its user here, as far as the settings go.
 func (m *Manager) IsolatesSingly() bool { return m != nil && !m.IsOn() && !m.opts.IsForbidden() }
@@ -22,8 +22,30 @@ func (m *Manager) IsolatesSingly() bool { return m != nil && !m.IsOn() && !m.opt
 // CanIsolateSingly is IsolatesSingly on a server that has no obstacle.
 func (m *Manager) CanIsolateSingly() bool { return m.IsolatesSingly() && m.findObstacle() == nil }
 
-// FindObstacle says why no project can get its own user on this server. It looks once in the node's life.
-func (m *Manager) FindObstacle() error { return m.findObstacle() }
+// CheckProject says why a project's user cannot run the programs on this server. It creates that user without folders, so that an
+// operator can give it files before it runs anything.
+func (m *Manager) CheckProject(name string, programs []string) error {
+	err := m.findObstacle()
+	if err != nil {
+		return err
+	}
+
+	m.prepareMu.Lock()
+	defer m.prepareMu.Unlock()
+
+	_, err = findOrAddUser(name, m.Home(name))
+	if err != nil {
+		return fmt.Errorf("its user cannot be made: %w", err)
+	}
+
+	for _, program := range programs {
+		err := checkReachable(tool.Find(program))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func checkServer(folder string) error {
 	if !rights.HasOpenat2() {
@@ -40,9 +62,17 @@ func checkServer(folder string) error {
 	}
 	program, _ := os.Executable()
 	for _, path := range []string{folder, program, tool.Find("node")} {
-		if dir := findClosedParent(path); dir != "" {
-			return fmt.Errorf("%s closes %s to other users", dir, path)
+		err := checkReachable(path)
+		if err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func checkReachable(path string) error {
+	if dir := findClosedParent(path); dir != "" {
+		return fmt.Errorf("%s closes %s to other users", dir, path)
 	}
 	return nil
 }
@@ -78,13 +108,6 @@ func (m *Manager) closeNodeFiles() error {
 		m.opts.Logger.Warn("a project could use up the processes of this server", "err", err)
 	}
 	return MakeTraversable(m.opts.Folder)
-}
-
-// EnsureUser creates a user without folders, so that an operator can give it files before it runs anything.
-func (m *Manager) EnsureUser(name string) (User, error) {
-	m.prepareMu.Lock()
-	defer m.prepareMu.Unlock()
-	return findOrAddUser(name, m.Home(name))
 }
 
 // ResetOwner gives a folder of a project's user back to root, so that all its files change their owner before that user next runs.

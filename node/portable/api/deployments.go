@@ -16,8 +16,8 @@ type DeployRequest struct {
 	Source *spec.Source `json:"source,omitempty"`
 	// Renamed maps each new app to the app of the project that it replaces, whose secrets and shared folder it inherits.
 	Renamed map[string]string `json:"renamed,omitempty"`
-	// Splits is true to move the apps from their current project into Project, and to use its shared folder (persistent files).
-	Splits bool `json:"splits,omitempty"`
+	// Isolate is the operator's consent that a project which has run as root gets its own user, and that its sites' open ports close.
+	Isolate bool `json:"isolate,omitempty"`
 	// AllowProductionSecrets lets a stage (a copy of the project) have credentials of production.
 	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
 	// Apps are the new definitions. Each app's Modified field is the version that it replaces, or 0 for a new app.
@@ -115,17 +115,14 @@ type Membership struct {
 	Replicated bool     `json:"replicated,omitempty"` // that database is in the PostgreSQL of `db replicate`
 }
 
-// ObstacleQuery asks a server what a project would lose there with its own user and closed ports.
-type ObstacleQuery struct {
-	Project   string   `json:"project"` // the name of its folders; empty if its user is settled
-	RootApps  []string `json:"root_apps"`
-	Programs  []string `json:"programs"` // that the next release starts
-	OpenSites []string `json:"open_sites"`
+// OwnUserQuery asks a server whether a project can have a user of its own there.
+type OwnUserQuery struct {
+	Project  string   `json:"project"`  // the name of its folders
+	Programs []string `json:"programs"` // that the next release starts
 }
 
-// Obstacles answers an ObstacleQuery.
-type Obstacles struct {
-	IsAffected bool              `json:"is_affected"` // the project's record decides on its user there
-	Loss       string            `json:"loss"`
-	Clients    map[string]string `json:"clients"` // an outside client, by site
+// OwnUserAnswer answers an OwnUserQuery.
+type OwnUserAnswer struct {
+	IsAffected bool   `json:"is_affected"` // the node is root, and the project's record decides on its user there
+	Obstacle   string `json:"obstacle"`    // why it cannot have one
 }

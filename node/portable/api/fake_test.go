@@ -115,7 +115,7 @@ func (f *fake) peers() []Route {
 		by(f, OpClaimZero, []string{}),
 		by(f, OpHello, f.hello), by(f, OpApply, Applied{42}), by(f, OpRenewLease, Applied{7}), by(f, OpLocalCheckData, []Check{}),
 		by(f, OpLocalStatus, f.local), OpLocalLogs.Handle(f.logs), by(f, OpLocalAudit, Audit{}),
-		by(f, OpLocalTryWorker, TrialResult{}), by(f, OpLocalObstacles, Obstacles{}),
+		by(f, OpLocalTryWorker, TrialResult{}), by(f, OpLocalOwnUser, OwnUserAnswer{}),
 		by(f, OpLocalExplain, Explanation{App: "api"}), by(f, OpLocalOrder, None{}), by(f, OpLocalAdmissions, []Admission{{Node: "d"}}),
 		by(f, OpLocalAdmit, Admission{Node: "d"}),
 		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}),

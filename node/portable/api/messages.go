@@ -271,7 +271,7 @@ type LogQuery struct {
 	Follow bool      // go on with new lines until the client leaves
 
 	Progress bool // report on a search that takes long
-	MarksCut bool // send KindCut; a node before level 17 never does
+	MarksCut bool // send KindCut
 }
 
 // Upgrade is how the replacement of a node's binary goes.

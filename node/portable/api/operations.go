@@ -102,7 +102,7 @@ var (
 	OpFindFiles      = Operation[FilesQuery, []string]{"POST /v1/files", RoleAdmin, ifRefused + "deploy"}
 	OpTryFiles       = Operation[FilesTrial, TrialResult]{"POST /v1/trials", RoleAdmin, ifRefused + "deploy"}
 	OpTryWorker      = Operation[WorkerTrial, TrialResult]{"POST /v1/apps/{app}/trial", RoleAdmin, ifRefused + "deploy"}
-	OpLocalObstacles = Operation[ObstacleQuery, Obstacles]{"POST /peer/v1/obstacles", rolePeer, ""}
+	OpLocalOwnUser   = Operation[OwnUserQuery, OwnUserAnswer]{"POST /peer/v1/own-user", rolePeer, ""}
 	OpLocalTryWorker = Operation[WorkerTrial, TrialResult]{"POST /peer/v1/apps/{app}/trial", rolePeer, ""}
 )
 

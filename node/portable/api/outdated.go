@@ -13,14 +13,14 @@ func TooOldError(server string) error {
 		"%s runs a version of meshnode that is too old for this one", server)
 }
 
-// CheckVersion refuses a node from before feature.OldestVersion. Nodes tell clients no level of their own, so it tries the operation that
-// came with that version.
+// CheckVersion refuses a node from before feature.OldestVersion. Nodes tell clients no level of their own, so it tries an operation that
+// came with that version. Other errors are left to the command that follows.
 func (c *Client) CheckVersion(ctx context.Context) error {
-	_, err := Ask(ctx, c, OpTryUser, None{})
+	_, err := Ask(ctx, c, OpMatchProduction, ProductionQuery{})
 	if CodeOf(err) == CodeNotFound {
 		return TooOldError("the server")
 	}
-	return err
+	return nil
 }
 
 // CheckClusterVersion is CheckVersion for all servers. The level of a server that is down may be unknown, so then only the node counts.
@@ -58,13 +58,4 @@ func areAllUp(members []MemberStatus, servers map[string]string) bool {
 		}
 	}
 	return !slices.ContainsFunc(members, func(m MemberStatus) bool { return m.Status != "alive" })
-}
-
-// CheckStageRules refuses a node that would let a command reach production's database, or lose secrets, unasked.
-func (c *Client) CheckStageRules(ctx context.Context) error {
-	_, err := Ask(ctx, c, OpMatchProduction, ProductionQuery{})
-	if CodeOf(err) == CodeNotFound {
-		return Errorf(CodeOutdated, "upgrade it first: meshnode server upgrade", "the server's meshnode is too old for this command")
-	}
-	return nil // the command itself reports other errors
 }

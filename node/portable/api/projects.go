@@ -71,7 +71,7 @@ const (
 // OutlineOf summarizes an app, leaving From empty. Kind ignores Stopped; an app that opened ports itself (Learned) is never a step.
 func OutlineOf(app spec.App) Outline {
 	o := Outline{Name: app.Name, Folder: app.Bundle.Project, Stopped: app.Stopped,
-		HostsByFlag: slices.Contains(app.Overrides(), spec.HostsOverride), HasState: len(app.Bundle.SharedPaths)+len(app.Secrets()) > 0}
+		HostsByFlag: slices.Contains(app.Overrides, spec.HostsOverride), HasState: len(app.Bundle.SharedPaths)+len(app.Secrets()) > 0}
 	if app.Stopped = false; app.Job() {
 		o.Kind = KindJob
 	} else if app.LooksLikeStep() && len(app.Learned) == 0 {
@@ -152,7 +152,7 @@ func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Proje
 			}
 		}
 		p.Apps[len(p.Apps)-1] = o
-		p.Source.Origins, p.Source.Stage = p.Source.Origins.With(o.Earlier...).With(o.From), cmp.Or(p.Source.Stage, app.Stage())
+		p.Source.Origins, p.Source.Stage = p.Source.Origins.With(o.Earlier...).With(o.From), cmp.Or(p.Source.Stage, app.Stage)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out.Projects = append(out.Projects, *all[name])

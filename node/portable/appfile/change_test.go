@@ -22,13 +22,13 @@ func parsedFlags(t *testing.T, declare func(*flag.FlagSet) *Flags, line string) 
 
 func runningApp() spec.App {
 	a := spec.App{Name: "a", Command: []string{"node"}, Dir: "/srv", Workers: 2, Env: map[string]string{"A": "1"}}
-	a.Process.SecretEnv, a.Process.Typed = map[string]string{"S": "x"}, []string{"override=env.A"}
+	a.Process.SecretEnv, a.Overrides = map[string]string{"S": "x"}, []string{"env.A"}
 	a.Placement = spec.Placement{Total: 2, Pinned: true}
 	return a
 }
 
 func changedKeys(from, to spec.App) (keys []string) {
-	to.Process.Typed = from.Process.Typed
+	to.Saved = from.Saved
 	for _, d := range spec.Diff(from, to) {
 		keys = append(keys, d.Key)
 	}
@@ -55,7 +55,7 @@ func TestOverrideChangesAndMarks(t *testing.T) {
 		{"-env=", false, "refused"},
 	} {
 		app, err := parsedFlags(t, NewOverrideFlags, tt.line).applyOverrides(runningApp(), nil, tt.besideFile)
-		got := fmt.Sprint(changedKeys(runningApp(), app), app.Overrides())
+		got := fmt.Sprint(changedKeys(runningApp(), app), app.Overrides)
 		if err != nil {
 			got = "refused"
 		}
@@ -80,20 +80,21 @@ func TestOverridesOutlastTheFile(t *testing.T) {
 
 func TestFlagsThatAreRemembered(t *testing.T) {
 	for line, want := range map[string]string{
-		"-i 2": "[user=u watch=true]", "-user a -user b": "[watch=true user=b]", "-user= -watch=false": "[]",
-		"-group g -namespace n": "[user=u watch=true group=g namespace=n]",
+		"-i 2": "[user=u watch=true]", "-user a -user b": "[user=b watch=true]", "-user= -watch=false": "[]",
+		"-group g -namespace n": "[namespace=n user=u group=g watch=true]",
 	} {
-		if got := parsedFlags(t, NewFlags, line).mergeRemembered([]string{"user=u", "watch=true"}); fmt.Sprint(got) != want {
+		merged := parsedFlags(t, NewFlags, line).mergeRemembered(map[string]string{"user": "u", "watch": "true"})
+		if got := FormatSavedFlags(spec.Saved{Flags: merged}); fmt.Sprint(got) != want {
 			t.Errorf("%s: got %v, want %s", line, got, want)
 		}
 	}
 	var old, app spec.App
 	old.Namespace, old.Process.User, old.Process.Group, app.Process.Group = "n", "u", "g", "h"
 	old.Bundle, app.Bundle.SharedPaths = spec.Bundle{Name: "x", Build: "b", SharedPaths: []string{"web/up", "web/db"}}, []string{"db"}
-	if got, want := fmt.Sprint(inferFlags(old, app, "web")), "[user=u namespace=n build=b shared=up]"; got != want {
+	if got, want := fmt.Sprint(FormatSavedFlags(inferFlags(old, app, "web"))), "[namespace=n user=u build=b shared=up]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := inferFlags(old.WithStage("qa"), app, "web"); got != nil {
+	if got := inferFlags(old.WithStage("qa"), app, "web"); !got.IsEmpty() {
 		t.Errorf("got %v for an app that remembers its flags", got)
 	}
 }

@@ -51,7 +51,7 @@ func TestChangeKeepsTheRestOfACommand(t *testing.T) {
 }
 
 func TestFileWinsOverRememberedFlags(t *testing.T) {
-	typed := []string{"user=u", "group=g", "namespace=n", "watch=true", "ignore-watch=tmp", "build=make"}
+	typed := map[string]string{"user": "u", "group": "g", "namespace": "n", "watch": "true", "ignore-watch": "tmp", "build": "make"}
 	for own, want := range map[string]string{"": "u g n [/srv] [tmp]", "own": "own own own [/own] [own]"} {
 		app := runningApp()
 		if own != "" {
@@ -64,7 +64,7 @@ func TestFileWinsOverRememberedFlags(t *testing.T) {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}
 	}
-	for _, typed := range [][]string{nil, typed} {
+	for _, typed := range []map[string]string{nil, typed} {
 		if err := applyRemembered(&spec.App{}, typed); err == nil {
 			t.Errorf("with %v: an app without a name is accepted", typed)
 		}

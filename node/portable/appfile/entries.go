@@ -148,8 +148,9 @@ func isAnagram(a, b string) bool {
 func unknownKeyError(key string, known []Option) error {
 	var names, aliases []string
 	for _, o := range known {
-		all := strings.Fields(o.Keys)
-		names, aliases = append(names, all[0]), append(aliases, all[1:]...)
+		if all := strings.Fields(o.Keys); len(all) > 0 { // a flag may have no key
+			names, aliases = append(names, all[0]), append(aliases, all[1:]...)
+		}
 	}
 	names = append(names, aliases...)
 	if near := config.Nearest(toSnakeCase(key), names); near != "" {

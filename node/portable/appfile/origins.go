@@ -65,7 +65,7 @@ func NameSetting(stored, value string) (key, text string) {
 func findOptionOf(key string) (name string, _ Option) {
 	for _, o := range Options() {
 		name, _, _ = strings.Cut(o.Keys, " ")
-		if key == name || strings.HasPrefix(key, name+".") {
+		if name != "" && (key == name || strings.HasPrefix(key, name+".")) {
 			return name, o
 		}
 	}
@@ -74,21 +74,21 @@ func findOptionOf(key string) (name string, _ Option) {
 
 // FindOrigin says where the value of a key comes from. fallback describes how the app was defined, like "app file".
 func FindOrigin(app spec.App, key, fallback string) string {
-	saved := app.Saved()
 	name, option := findOptionOf(key)
 	group, _, _ := strings.Cut(name, ".")
 	flag, _, _ := strings.Cut(option.Flags, " ")
+	saved, isSaved := app.Flags[flag]
 	switch {
-	case slices.Contains(saved.Overrides, strings.TrimPrefix(key, "secret_")), slices.Contains(saved.Overrides, group),
-		key == "build" && saved.Build != "" && saved.Build == app.Bundle.Build,
-		key == "shared_paths" && len(saved.Shared) >= len(app.Bundle.SharedPaths),
-		key == "uid" && slices.Contains(saved.Flags, flag+"="+app.Process.User):
+	case slices.Contains(app.Overrides, strings.TrimPrefix(key, "secret_")), slices.Contains(app.Overrides, group),
+		key == "build" && app.BuildByFlag != "" && app.BuildByFlag == app.Bundle.Build,
+		key == "shared_paths" && len(app.SharedByFlag) >= len(app.Bundle.SharedPaths),
+		key == "uid" && isSaved && saved == app.Process.User:
 		return "flag"
-	case key == "shared_paths" && len(saved.Shared) > 0:
+	case key == "shared_paths" && len(app.SharedByFlag) > 0:
 		return fallback + " and flag"
-	case slices.ContainsFunc(saved.Flags, func(entry string) bool { return strings.HasPrefix(entry, flag+"=") }):
+	case isSaved:
 		return fallback + ", or else flag"
-	case slices.Contains(saved.Defaults, key):
+	case slices.Contains(app.Defaults, key):
 		return "chosen by meshnode"
 	}
 	return fallback
@@ -97,11 +97,11 @@ func FindOrigin(app spec.App, key, fallback string) string {
 // RecordDefaults notes which of a deployed app's settings neither these flags nor its file (fileKeys) have named. given is the app before
 // it got default variables, and old is the cluster's version. For an app that was created without the record, the answer is unknown.
 func (f *Flags) RecordDefaults(app, given, old spec.App, fileKeys []string) spec.App {
-	saved, before := app.Saved(), old.Saved().Defaults
+	before := old.Defaults
 	if old.Name != "" && before == nil {
 		return app
 	}
-	saved.Defaults = []string{}
+	defaults := []string{}
 	inherits := old.Name != "" && fileKeys == nil
 	for _, d := range spec.Diff(spec.App{}.WithDefaults(), app.WithDefaults()) {
 		key, _ := NameSetting(d.Key, d.To)
@@ -117,11 +117,12 @@ func (f *Flags) RecordDefaults(app, given, old spec.App, fileKeys []string) spec
 				(inherits && slices.Contains(before, key) && old.Env[variable] == app.Env[variable])
 		}
 		if isDefault {
-			saved.Defaults = append(saved.Defaults, key)
+			defaults = append(defaults, key)
 		}
 	}
-	slices.Sort(saved.Defaults)
-	return app.WithSaved(saved)
+	slices.Sort(defaults)
+	app.Defaults = defaults
+	return app
 }
 
 func (f *Flags) isNamed(option Option, fileKeys []string) bool {
@@ -133,9 +134,8 @@ func (f *Flags) isNamed(option Option, fileKeys []string) bool {
 
 // MarkDefault adds a key to the settings that meshnode has chosen, if the app keeps that record.
 func MarkDefault(app spec.App, key string) spec.App {
-	saved := app.Saved()
-	if saved.Defaults != nil {
-		saved.Defaults = slices.Compact(slices.Sorted(slices.Values(append(saved.Defaults, key))))
+	if app.Defaults != nil {
+		app.Defaults = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(app.Defaults), key))))
 	}
-	return app.WithSaved(saved)
+	return app
 }

@@ -14,7 +14,7 @@ func listStoredKeys(prefix string, t reflect.Type) (keys []string) {
 	}
 	for field := range t.Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if field.Type != reflect.TypeFor[spec.Standing]() {
+		if field.Type != reflect.TypeFor[spec.Standing]() && name != "-" {
 			keys = append(keys, listStoredKeys(strings.TrimSuffix(prefix+"."+name, "."), field.Type)...)
 		}
 	}
@@ -32,21 +32,24 @@ func TestEachStoredFieldHasItsKey(t *testing.T) {
 }
 
 func TestWhichValueWins(t *testing.T) {
-	for _, c := range []struct{ saved, flags, key, value, origin string }{
-		{"", "", "instances", "2", "file"}, // the stored number is from scale
-		{"override=instances", "", "instances", "5", "flag"},
-		{"", "", "env.A", `"file"`, "file"},
-		{"override=env.A", "", "env.A", `"stored"`, "flag"},
-		{"override=env.A", "-env A=new", "env.A", `"new"`, "flag"},
-		{"user=www", "", "uid", `"www"`, "flag"},
-		{"user=www", "-user ann", "uid", `"ann"`, "flag"},
-		{"shared=a", "", "shared_paths", `["b","a"]`, "file and flag"},
-		{"build=saved", "", "build", `"make"`, "file"},
+	for _, c := range []struct {
+		saved                     spec.Saved
+		flags, key, value, origin string
+	}{
+		{spec.Saved{}, "", "instances", "2", "file"}, // the stored number is from scale
+		{spec.Saved{Overrides: []string{"instances"}}, "", "instances", "5", "flag"},
+		{spec.Saved{}, "", "env.A", `"file"`, "file"},
+		{spec.Saved{Overrides: []string{"env.A"}}, "", "env.A", `"stored"`, "flag"},
+		{spec.Saved{Overrides: []string{"env.A"}}, "-env A=new", "env.A", `"new"`, "flag"},
+		{spec.Saved{Flags: map[string]string{"user": "www"}}, "", "uid", `"www"`, "flag"},
+		{spec.Saved{Flags: map[string]string{"user": "www"}}, "-user ann", "uid", `"ann"`, "flag"},
+		{spec.Saved{SharedByFlag: []string{"a"}}, "", "shared_paths", `["b","a"]`, "file and flag"},
+		{spec.Saved{BuildByFlag: "saved"}, "", "build", `"make"`, "file"},
 	} {
 		app := spec.App{Name: "web", Dir: "/srv", Command: []string{"node"}, Workers: 2, Env: map[string]string{"A": "file"}}
 		app.Bundle.SharedPaths, app.Bundle.Build = []string{"b"}, "make"
 		old := spec.App{Name: "web", Workers: 5, Env: map[string]string{"A": "stored"}}
-		old.Process.Typed = strings.Fields(c.saved)
+		old.Saved = c.saved
 		flags := parsedFlags(t, NewFlags, c.flags)
 		flags.AllowOverrides()
 		resolved, err := Resolve(old, Given{Flags: flags, File: &app})

@@ -23,8 +23,8 @@ type Given struct {
 	Shared      []string
 	ResetShared bool    // Shared replaces the saved paths
 	Build       *string // nil if none was given
-	// KeepsInferred is asked about the flags that an early version may have used without saving them. It may be nil.
-	KeepsInferred func(old spec.App, flags []string) bool
+	// KeepsInferred is asked about old with the flags that an early version may have used without saving them. It may be nil.
+	KeepsInferred func(old spec.App) bool
 	Subdir        string // the app's folder within its workspace
 }
 
@@ -70,28 +70,28 @@ func resolve(old spec.App, given Given) (Resolved, error) {
 
 func resolveFile(old spec.App, given Given) (Resolved, error) {
 	app := *given.File
-	inferred := inferFlags(old, app, given.Subdir)
-	if len(inferred) > 0 && given.KeepsInferred != nil && given.KeepsInferred(old, inferred) {
-		old.Process.Typed = inferred
+	inferred := old.WithSaved(inferFlags(old, app, given.Subdir))
+	if !inferred.Saved.IsEmpty() && given.KeepsInferred != nil && given.KeepsInferred(inferred) {
+		old = inferred
 	}
-	saved := old.Saved()
+	saved := old.Saved.Clone()
 	saved.Flags, saved.ReplacedBy = given.Flags.mergeRemembered(saved.Flags), ""
 	err := applyRemembered(&app, saved.Flags)
 	if err != nil {
 		return Resolved{App: app}, err
 	}
-	saved.Shared = slices.DeleteFunc(saved.Shared,
+	saved.SharedByFlag = slices.DeleteFunc(saved.SharedByFlag,
 		func(path string) bool { return given.ResetShared || slices.Contains(given.Shared, path) })
-	saved.Shared = append(saved.Shared, given.Shared...)
-	for _, path := range saved.Shared {
+	saved.SharedByFlag = append(saved.SharedByFlag, given.Shared...)
+	for _, path := range saved.SharedByFlag {
 		if !slices.Contains(app.Bundle.SharedPaths, path) {
 			app.Bundle.SharedPaths = append(slices.Clone(app.Bundle.SharedPaths), path)
 		}
 	}
 	if given.Build != nil {
-		saved.Build = *given.Build
+		saved.BuildByFlag = *given.Build
 	}
-	app.Bundle.Build = cmp.Or(app.Bundle.Build, saved.Build)
+	app.Bundle.Build = cmp.Or(app.Bundle.Build, saved.BuildByFlag)
 	var out Resolved
 	out.App, out.Overridden = keepOverrides(app.WithSaved(saved), old)
 	if given.Flags != nil && given.Flags.record.canOverride {
@@ -124,38 +124,36 @@ func rememberedFlags() []string {
 	return []string{"namespace", "user", "group", "watch", "ignore-watch"}
 }
 
-// mergeRemembered returns the flags to store with the apps of an app file, in the form "user=www-data": the rememberedFlags of this command
-// line, plus the stored flags that it does not override. f may be nil.
-func (f *Flags) mergeRemembered(stored []string) (out []string) {
-	for _, arg := range stored {
-		if name, _, _ := strings.Cut(arg, "="); f == nil || !f.IsSet(name) {
-			out = append(out, arg)
-		}
-	}
+// mergeRemembered returns the flags to store with the apps of an app file: the rememberedFlags of this command line, plus the stored flags
+// that it does not override. f may be nil.
+func (f *Flags) mergeRemembered(stored map[string]string) map[string]string {
 	if f == nil {
-		return out
+		return stored
 	}
+
+	merged := maps.Collect(maps.All(stored))
 	for _, t := range f.record.flags {
 		name := flagAliases(t.name)[0]
 		if !slices.Contains(rememberedFlags(), name) {
 			continue
 		}
-		out = slices.DeleteFunc(out, func(arg string) bool { return strings.HasPrefix(arg, name+"=") }) // the last one wins
-		if t.arg != "" && t.arg != "false" {
-			out = append(out, name+"="+t.arg)
+
+		merged[name] = t.arg // the last one wins
+		if t.arg == "" || t.arg == "false" {
+			delete(merged, name)
 		}
 	}
-	return out
+	return merged
 }
 
 // applyRemembered applies flags stored by earlier commands to the options that the app's file leaves unset, and validates the app.
-func applyRemembered(app *spec.App, stored []string) error {
+func applyRemembered(app *spec.App, stored map[string]string) error {
 	if len(stored) == 0 { // fast path: declaring all flags for each app would dominate the plan command
 		return app.WithDefaults().Validate()
 	}
 	f := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
-	for _, arg := range stored {
-		if name, value, _ := strings.Cut(arg, "="); slices.Contains(rememberedFlags(), name) {
+	for _, name := range rememberedFlags() {
+		if value, isStored := stored[name]; isStored {
 			if err := f.set.Set(name, value); err != nil {
 				return fmt.Errorf("-%s: %w", name, err)
 			}
@@ -176,7 +174,7 @@ func applyRemembered(app *spec.App, stored []string) error {
 // keepOverrides carries the overrides of the running version, old, over to an app read from a file. hidden lists the keys whose value in
 // the file is overridden. The caller must have compared the secrets already, so that unchanged ones are masked.
 func keepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
-	for _, key := range old.Overrides() {
+	for _, key := range old.Overrides {
 		kept := app.WithSetting(key, old)
 		// For workers, the zero value is an explicit setting: max.
 		inFile := key == spec.WorkersOverride || len(spec.Diff(app, app.WithSetting(key, spec.App{}))) > 0
@@ -193,20 +191,44 @@ func keepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
 
 // inferFlags infers the flags that may have accompanied the app file if the deployed version, old, has none stored: they are the
 // options that old has and the file lacks. subdir is the app's folder within its workspace.
-func inferFlags(old, app spec.App, subdir string) (flags []string) {
-	if old.Bundle.IsZero() || len(old.Process.Typed) > 0 { // not deployed from a folder, or its flags are stored (Typed)
-		return nil
+func inferFlags(old, app spec.App, subdir string) spec.Saved {
+	if old.Bundle.IsZero() || !old.Saved.IsEmpty() { // not deployed from a folder, or its flags are stored
+		return spec.Saved{}
 	}
-	for _, o := range [][3]string{{"user", old.Process.User, app.Process.User}, {"group", old.Process.Group, app.Process.Group},
-		{"namespace", old.Namespace, app.Namespace}, {"build", old.Bundle.Build, app.Bundle.Build}} {
-		if o[1] != "" && o[2] == "" {
-			flags = append(flags, o[0]+"="+o[1])
+
+	saved := spec.Saved{Flags: make(map[string]string)}
+	infer := func(name, deployed, inFile string) {
+		if deployed != "" && inFile == "" {
+			saved.Flags[name] = deployed
 		}
+	}
+	infer("user", old.Process.User, app.Process.User)
+	infer("group", old.Process.Group, app.Process.Group)
+	infer("namespace", old.Namespace, app.Namespace)
+
+	if app.Bundle.Build == "" {
+		saved.BuildByFlag = old.Bundle.Build
 	}
 	for _, path := range old.Bundle.SharedPaths {
 		if path = strings.TrimPrefix(path, subdir+"/"); !slices.Contains(app.Bundle.SharedPaths, path) {
-			flags = append(flags, "shared="+path)
+			saved.SharedByFlag = append(saved.SharedByFlag, path)
 		}
+	}
+	return saved
+}
+
+// FormatSavedFlags returns the flags that were given beside an app file, like "user=www-data".
+func FormatSavedFlags(saved spec.Saved) (flags []string) {
+	for _, name := range rememberedFlags() {
+		if value, isSaved := saved.Flags[name]; isSaved {
+			flags = append(flags, name+"="+value)
+		}
+	}
+	if saved.BuildByFlag != "" {
+		flags = append(flags, "build="+saved.BuildByFlag)
+	}
+	for _, path := range saved.SharedByFlag {
+		flags = append(flags, "shared="+path)
 	}
 	return flags
 }

@@ -2,6 +2,7 @@ package appfile
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"strconv"
@@ -40,6 +41,9 @@ func webOptions(c *appConfig) []Option {
 		{Keys: "own_port", Flags: "no-own-port", Usage: "close the app's own ports to other machines; clients must use its hosts",
 			Text: "whether other machines reach a site's own ports (default true with `port`, else by the setting `own_ports`)",
 			set:  bindOwnPort(w)},
+		{Flags: "own-port", Usage: "open the app's own ports to other machines; their clients bypass its rules",
+			Text: "the same as `own_port: true`",
+			set:  setter{flag: bindExclusive(&w.OwnPortOpen, &w.OwnPortClosed)}},
 		{Keys: "callers", Flags: "caller", Usage: "`project` let this other project connect to the site's closed port; repeatable, or all",
 			Text: "the other projects that may connect to a site's closed port, or `all`",
 			set:  bindList(parseItem, &w.Callers)},
@@ -231,9 +235,25 @@ func (c *appConfig) site(dir string) (dropped []string, err error) {
 
 // bindOwnPort records true as well as false, because a site that says neither follows its cluster.
 func bindOwnPort(w *spec.Web) setter {
-	return setter{flag: bindBool(&w.OwnPortClosed).flag, key: func(_ *draft, v value) error {
+	return setter{flag: bindExclusive(&w.OwnPortClosed, &w.OwnPortOpen), key: func(_ *draft, v value) error {
 		isOpen, err := v.flag()
 		w.OwnPortOpen, w.OwnPortClosed = isOpen, !isOpen
 		return err
 	}}
+}
+
+// bindExclusive declares a flag that sets field, and then clears its opposite.
+func bindExclusive(field, opposite *bool) func(set *flag.FlagSet, name, usage string) {
+	return func(set *flag.FlagSet, name, usage string) {
+		set.BoolFunc(name, usage, func(text string) error {
+			isOn, err := strconv.ParseBool(text)
+			if err != nil {
+				return errors.New("give true or false")
+			}
+
+			*field = isOn
+			*opposite = *opposite && !isOn
+			return nil
+		})
+	}
 }

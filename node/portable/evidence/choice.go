@@ -21,7 +21,7 @@ func Applies(app spec.App) bool {
 func Choose(app spec.App) spec.App {
 	app = Withdraw(app)
 	spread := chooseSpread(app)
-	_, limiting := Judge(app.Scaling().Clues)
+	_, limiting := Judge(app.Scaling.Clues)
 	app = applyChoice(app, spread, chooseSticky(app, limiting))
 	if spread != spec.OneWorker {
 		return app
@@ -33,7 +33,7 @@ func Choose(app spec.App) spec.App {
 // chooseSpread returns the step that an app takes without being told. An app whose records are not in a database server probably holds
 // them in variables, like its sessions.
 func chooseSpread(app spec.App) spec.Spread {
-	clues := app.Scaling().Clues
+	clues := app.Scaling.Clues
 	needed, limiting := Judge(clues)
 	hasServer := slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !isListed(c.Source, objectStores) })
 	mayBecomeSticky := app.Web.Sticky != spec.StickyNone && app.Balance.Policy == ""
@@ -62,16 +62,16 @@ func HasOutgrownChoice(app spec.App) bool {
 	if app.IsLimited() && spread != spec.OneWorker {
 		return true
 	}
-	return app.Scaling().Chosen == spec.Affinity && spread == spec.EveryCore
+	return app.Scaling.Chosen == spec.Affinity && spread == spec.EveryCore
 }
 
 // MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same.
 func MayOverlap(app spec.App) bool {
-	if !app.IsLimited() || !slices.Contains(app.Saved().Defaults, orderKey) {
+	if !app.IsLimited() || !slices.Contains(app.Defaults, orderKey) {
 		return false
 	}
 	// A disproved timer or bot may only have been loaded late.
-	return !slices.ContainsFunc(app.Scaling().Clues, func(c spec.Clue) bool {
+	return !slices.ContainsFunc(app.Scaling.Clues, func(c spec.Clue) bool {
 		r := findRule(c)
 		return r.spread != "" && !r.mayOverlap
 	})
@@ -80,7 +80,7 @@ func MayOverlap(app spec.App) bool {
 // MayRunTwice reports whether an app has one worker only for what it keeps in memory, such as sessions or rooms. A second copy on another
 // server then does no harm that outlasts it.
 func MayRunTwice(app spec.App) bool {
-	return MayOverlap(app) && len(app.Bundle.SharedPaths) == 0 && !slices.ContainsFunc(app.Scaling().Clues, isOnDisk)
+	return MayOverlap(app) && len(app.Bundle.SharedPaths) == 0 && !slices.ContainsFunc(app.Scaling.Clues, isOnDisk)
 }
 
 // StopsFirst reports whether an app's old worker must have ended before its successor begins.
@@ -88,7 +88,7 @@ func StopsFirst(app spec.App) bool { return app.Alone() && !MayOverlap(app) }
 
 // Carry gives a version of an app that has no choice the one that old has.
 func Carry(app, old spec.App) spec.App {
-	spread := old.Scaling().Chosen
+	spread := old.Scaling.Chosen
 	if spread == spec.OneWorker && !old.IsLimited() { // a command has set the total
 		spread = ""
 	}
@@ -113,38 +113,36 @@ func applyChoice(app spec.App, spread spec.Spread, sticky spec.Sticky) spec.App 
 	case spread == spec.Affinity: // the operator has said how to balance
 		spread = spec.EveryCore
 	}
-	s := app.Scaling()
-	s.Chosen = spread
-	return app.WithScaling(s)
+	app.Scaling.Chosen = spread
+	return app
 }
 
 // Withdraw returns an app with only the settings that its operator has given it.
 func Withdraw(app spec.App) spec.App {
-	saved := app.Saved()
 	var keys []string
 	switch {
 	case app.IsLimited():
 		keys = []string{spec.TotalOverride, spec.PinnedOverride, orderKey}
 		app.Placement.Total, app.Placement.Pinned = 0, false
-		if slices.Contains(saved.Defaults, orderKey) {
+		if slices.Contains(app.Defaults, orderKey) {
 			app.Order = spec.OrderStartFirst
 		}
-	case saved.Scaling.Chosen == spec.Affinity:
+	case app.Scaling.Chosen == spec.Affinity:
 		keys, app.Web.Sticky = []string{spec.StickyOverride}, ""
-	case saved.Scaling.Chosen == "":
+	case app.Scaling.Chosen == "":
 		return app
 	}
-	saved.Scaling.Chosen = ""
-	return unmarkDefaults(app.WithSaved(saved), keys...)
+	app.Scaling.Chosen = ""
+	return unmarkDefaults(app, keys...)
 }
 
 // Yield withdraws the choice if the flags of a change name what it has set.
 func Yield(app spec.App, flags *appfile.Flags) spec.App {
 	isNamed := flags.IsSet("i") || flags.IsSet("total")
-	if isNamed && app.Placement.IsSingle() && slices.Contains(app.Overrides(), spec.TotalOverride) {
+	if isNamed && app.Placement.IsSingle() && slices.Contains(app.Overrides, spec.TotalOverride) {
 		return dropTotal(app, flags.IsSet("total"))
 	}
-	if app.Scaling().Chosen == spec.Affinity {
+	if app.Scaling.Chosen == spec.Affinity {
 		isNamed = flags.IsSet("sticky")
 	}
 	if isNamed {
@@ -188,7 +186,6 @@ func Unpin(app spec.App) spec.App {
 }
 
 func unmarkDefaults(app spec.App, keys ...string) spec.App {
-	saved := app.Saved()
-	saved.Defaults = slices.DeleteFunc(saved.Defaults, func(key string) bool { return slices.Contains(keys, key) })
-	return app.WithSaved(saved)
+	app.Defaults = slices.DeleteFunc(slices.Clone(app.Defaults), func(key string) bool { return slices.Contains(keys, key) })
+	return app
 }

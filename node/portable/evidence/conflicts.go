@@ -22,7 +22,7 @@ func listConflicts(app spec.App, servers int) []spec.Clue {
 	if p.IsSingle() || hasOneWorker {
 		return nil
 	}
-	_, limiting := Judge(app.Scaling().Clues)
+	_, limiting := Judge(app.Scaling.Clues)
 	return filter(limiting, func(c spec.Clue) bool {
 		switch findRule(c).spread {
 		case spec.OneServer:
@@ -37,7 +37,7 @@ func listConflicts(app spec.App, servers int) []spec.Clue {
 
 // FindExclusiveData names the files of an app that a second process would damage, or returns "". written names what it has written.
 func FindExclusiveData(app spec.App, written string) (data string) {
-	for _, c := range app.Scaling().Clues {
+	for _, c := range app.Scaling.Clues {
 		switch {
 		case !isOnDisk(c) || findRule(c).spread != spec.OneWorker:
 		case c.IsSeen && c.Kind != dataFolder:
@@ -51,7 +51,7 @@ func FindExclusiveData(app spec.App, written string) (data string) {
 
 // FindSeenDatabase names a database that the app's worker was seen to use, or returns "".
 func FindSeenDatabase(app spec.App) string {
-	for _, c := range app.Scaling().Clues {
+	for _, c := range app.Scaling.Clues {
 		if c.IsSeen && c.Kind == database {
 			return strings.TrimPrefix(c.Source, sqlitePrefix)
 		}
@@ -72,7 +72,7 @@ func DescribeConflict(app, old spec.App, servers int, hasSiblings bool) Message 
 }
 
 func describeConflicts(app spec.App, conflicts []spec.Clue, hasSiblings bool) Message {
-	reason, remedy := Explain(conflicts, app.Scaling().Clues)
+	reason, remedy := Explain(conflicts, app.Scaling.Clues)
 	other := "run one worker: " + formatChange(app, hasSiblings, "-total 1")
 	switch {
 	case findRule(conflicts[0]).spread == spec.Affinity:
@@ -85,4 +85,4 @@ func describeConflicts(app spec.App, conflicts []spec.Clue, hasSiblings bool) Me
 }
 
 // MayWriteFiles reports whether any clue speaks of an app's disk.
-func MayWriteFiles(app spec.App) bool { return slices.ContainsFunc(app.Scaling().Clues, isOnDisk) }
+func MayWriteFiles(app spec.App) bool { return slices.ContainsFunc(app.Scaling.Clues, isOnDisk) }

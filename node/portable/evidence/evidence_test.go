@@ -129,7 +129,7 @@ func TestKeptFilesCountUntilAStoreComes(t *testing.T) {
 	data := []string{spec.FoundInRelease + "/db.json"}
 	app := Conclude(Choose(newApp()), api.Observation{}, data, nil)
 	for _, packages := range []string{"express", "pg", "pg"} {
-		clues := Update(app, newApp(packages).Scaling().Clues, data)
+		clues := Update(app, newApp(packages).Scaling.Clues, data)
 		app = Conclude(Carry(newApp().WithScaling(spec.Scaling{Clues: clues}), app), api.Observation{}, data, nil)
 		m := DescribeChoice(app, false)
 		if !app.Placement.Pinned || HasOutgrownChoice(app) != (packages == "pg") || !strings.Contains(m.What+m.Step, "db.json") {
@@ -150,12 +150,12 @@ func TestLockedScratchFilesAreNoDatabase(t *testing.T) {
 func TestSingleSiblingExcusesNoTimer(t *testing.T) {
 	app, sibling := newApp("node-cron", "telegraf", "multer"), spec.App{Name: "worker"}
 	sibling.Placement.Total = 1
-	left := DropHandled(app.Scaling().Clues, app, []spec.App{app, sibling})
+	left := DropHandled(app.Scaling.Clues, app, []spec.App{app, sibling})
 	if !hasKind(left, timers) || !hasKind(left, bot) || !hasKind(left, uploads) {
 		t.Errorf("beside a worker: %v", left)
 	}
 	sibling.Web.Paths = []string{"/upload"}
-	left = DropHandled(app.Scaling().Clues, app, []spec.App{app, sibling})
+	left = DropHandled(app.Scaling.Clues, app, []spec.App{app, sibling})
 	if !hasKind(left, timers) || hasKind(left, uploads) {
 		t.Errorf("beside the app of a path: %v", left)
 	}

@@ -14,7 +14,7 @@ import (
 func newSite(packages string) spec.App {
 	app := newApp(strings.Fields(packages)...)
 	app.Bundle, app.Web.Hosts, app.Placed = spec.Bundle{Name: "files", Project: "shop"}, []string{"shop.test"}, map[string]int{"web-1": 1}
-	s := app.Scaling()
+	s := app.Scaling
 	s.Clues = DropHandled(s.Clues, app, nil)
 	return Choose(app.WithScaling(s))
 }

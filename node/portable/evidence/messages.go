@@ -125,7 +125,7 @@ func findStep(app spec.App, clues []spec.Clue) (words, flags string) {
 
 // describeDoubt leaves out a guessed database, because a wrong answer would split it.
 func describeDoubt(app spec.App, hasSiblings bool) string {
-	clues := app.Scaling().Clues
+	clues := app.Scaling.Clues
 	_, limiting := Judge(clues)
 	var sources []string
 	rest := filter(clues, func(c spec.Clue) bool {
@@ -146,7 +146,7 @@ func describeDoubt(app spec.App, hasSiblings bool) string {
 
 // DescribeChoice says why meshnode holds an app back, or that it no longer needs to.
 func DescribeChoice(app spec.App, hasSiblings bool) (m Message) {
-	s := app.Scaling()
+	s := app.Scaling
 	needed, limiting := Judge(s.Clues)
 	reason, remedy := Explain(limiting, s.Clues)
 	words, flags := findStep(app, s.Clues)
@@ -191,7 +191,7 @@ func describeAbsence(clues []spec.Clue) string {
 // DescribeBlindSpot is the line for a new app that meshnode has not held back.
 func DescribeBlindSpot(app spec.App, hasSiblings bool) string {
 	example := "a cache or a random secret"
-	for _, c := range app.Scaling().Clues {
+	for _, c := range app.Scaling.Clues {
 		if c.Kind == cache {
 			example = "that of " + c.Source
 		}

@@ -139,9 +139,9 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 // Update returns the clues of a new release, given those of its packages and the project's data on the servers.
 func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
 	if !old.IsLimited() { // the leader looks at no worker, so nothing would ever remove a fact
-		return append(clues, filter(old.Scaling().Clues, func(c spec.Clue) bool { return c.Kind == formerFiles || c.Kind == unused })...)
+		return append(clues, filter(old.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == formerFiles || c.Kind == unused })...)
 	}
-	before := old.Scaling().Clues
+	before := old.Scaling.Clues
 	hasLeftDisk := slices.ContainsFunc(before, func(c spec.Clue) bool { return isOnDisk(c) && !c.IsSeen && !hasKind(clues, c.Kind) })
 	hasNewStore := slices.ContainsFunc(clues, func(c spec.Clue) bool {
 		return c.Kind == networkStore && !slices.Contains(before, c) && isListed(c.Source, databaseDrivers+" "+objectStores)
@@ -155,5 +155,5 @@ func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
 
 // HasFormerFiles reports whether an app has moved its state off the disk, where its old files still are.
 func HasFormerFiles(app spec.App) bool {
-	return hasKind(app.Scaling().Clues, formerFiles) && !slices.ContainsFunc(app.Scaling().Clues, isOnDisk)
+	return hasKind(app.Scaling.Clues, formerFiles) && !slices.ContainsFunc(app.Scaling.Clues, isOnDisk)
 }

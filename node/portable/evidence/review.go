@@ -22,7 +22,7 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 	if !Applies(app) || !isRunning || app.IsObserved() {
 		return Message{}, false
 	}
-	s := app.Scaling()
+	s := app.Scaling
 	hasSiblings := len(now.Project) > 1
 	stored := s.Clues
 	s.Clues = DropHandled(weigh(stored, now.Seen, now.Data), app, now.Project)
@@ -59,7 +59,7 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 
 // reviewStreams is for streams that no listed package explains.
 func reviewStreams(app spec.App, now Running) Message {
-	sharesEvents := now.Seen.HasBroker || hasKind(app.Scaling().Clues, sharedRooms)
+	sharesEvents := now.Seen.HasBroker || hasKind(app.Scaling.Clues, sharedRooms)
 	if !now.Seen.HasReport || !now.Seen.HasStreams || sharesEvents {
 		return Message{}
 	}

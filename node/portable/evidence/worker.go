@@ -37,9 +37,9 @@ func ChooseServer(app spec.App, c *spec.Cluster, reports []*api.LocalStatus) str
 // Conclude ends the observation of an app. data is what its project has written. A new app gets its final choice.
 func Conclude(app spec.App, seen api.Observation, data []string, project []spec.App) spec.App {
 	if ListensLate(app) {
-		app = Withdraw(app).WithScaling(spec.Scaling{Chosen: spec.EveryCore, Clues: app.Scaling().Clues})
+		app = Withdraw(app).WithScaling(spec.Scaling{Chosen: spec.EveryCore, Clues: app.Scaling.Clues})
 	}
-	s := app.Scaling()
+	s := app.Scaling
 	clues := weigh(s.Clues, seen, data)
 	isExplained := hasKind(clues, queue) || hasKind(clues, bot)
 	// An operator who names a number of workers for a program without a port knows what it is.
@@ -60,6 +60,6 @@ func Conclude(app spec.App, seen api.Observation, data []string, project []spec.
 
 // ListensLate reports whether a first release was taken for a program without a port, but was only slow to start.
 func ListensLate(app spec.App) bool {
-	wasTakenForPortless := app.IsLimited() && hasKind(app.Scaling().Clues, noPort)
+	wasTakenForPortless := app.IsLimited() && hasKind(app.Scaling.Clues, noPort)
 	return app.Release == 1 && len(app.Learned) > 0 && wasTakenForPortless
 }

@@ -38,7 +38,7 @@ type Reach struct {
 	HasLostLink bool
 }
 
-// penalty packs a Reach for the wire, where older versions compare it too: ServesNone in bit 15, IsMinority in 14, Unserved and
+// penalty packs a Reach for the wire: ServesNone in bit 15, IsMinority in 14, Unserved and
 // WithoutDatabase in 8-13, Impaired in 1-7, MayHaveOldPrimary or IsDrained in 0. Lower is better.
 type penalty uint16
 

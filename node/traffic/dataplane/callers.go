@@ -40,7 +40,6 @@ type callerRouter struct {
 type sharedPort struct {
 	owners, guests []listener
 	closed         map[string]*closedPort // by app; only of the sites that refuse some app
-	isUndecided    bool                   // the next deploy closes the port, unless it has outside clients
 }
 
 func (c *callerRouter) findPort(port int) *sharedPort {
@@ -64,8 +63,6 @@ func (r *routes) publishGuests(s portState, plan []decision) {
 		slices.SortFunc(all, func(a, b listener) int { return compareBools(b.isPreferredTo(&a, 0), a.isPreferredTo(&b, 0)) })
 	}
 	next.closed = findClosedPorts(s.config, next.owners)
-	next.isUndecided = slices.ContainsFunc(next.owners,
-		func(l listener) bool { return s.config.HasUndecidedPort(s.config.Apps.Get(l.app)) })
 	hadGuests, previous := r.callers.hasGuests(s.port), r.callers.findPort(s.port)
 	r.callers.ports.Store(s.port, &next)
 	for app := range next.closed {
@@ -98,12 +95,6 @@ func (c *callerRouter) IsShared(app string, port uint16) bool {
 	return app == loopbackApp ||
 		c.isAdopting.Load() ||
 		(shared != nil && (len(shared.guests) > 0 || shared.closed[app] != nil))
-}
-
-// WatchesClients reports whether the port's clients decide if the next deploy closes it.
-func (c *callerRouter) WatchesClients(_ string, port uint16) bool {
-	shared := c.findPort(int(port))
-	return shared != nil && shared.isUndecided
 }
 
 // RouteCaller returns the listener for a connection that has arrived at the given one. The app is empty if it must be refused.

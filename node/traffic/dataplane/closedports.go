@@ -176,22 +176,3 @@ func listCallers(c *spec.Cluster, site spec.App) []string {
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
-
-// FindOutsideClient returns the address of a client that closing the site's own port would cut off, spec.UnknownClient, or "".
-func (p *Plane) FindOutsideClient(app string) string {
-	client, hasUnseen := p.Proxy.Listeners.FindOutsider(app)
-	for _, l := range p.Proxy.Listeners.List() {
-		if l.App == app && !client.IsValid() { // its connection may be older than this process
-			var err error
-			client, err = sockdiag.FindOutsidePeer(l.Addr.Port())
-			hasUnseen = hasUnseen || err != nil
-		}
-	}
-	switch {
-	case client.IsValid():
-		return client.String()
-	case hasUnseen:
-		return spec.UnknownClient
-	}
-	return ""
-}

@@ -51,7 +51,7 @@ func (c *claim) yieldsTo(other *claim) bool {
 		return false
 	case other.app.Stopped:
 		return other.isListed &&
-			other.app.Saved().ReplacedBy == "" &&
+			other.app.ReplacedBy == "" &&
 			!c.isListed &&
 			!c.hasSocket
 	case !other.isOptional:

@@ -21,7 +21,7 @@ func parsePortState(text string) portState {
 		l := listener{listenKey: listenKey{app: app.Name}}
 		effects := map[string]func(){
 			"plain":      func() { app.Web = spec.Web{} },
-			"stage":      func() { app.Process.Typed = []string{"stage=test"} },
+			"stage":      func() { app.Stage = "test" },
 			"stopped":    func() { app.Stopped = true },
 			"replaced":   func() { app = app.WithSaved(spec.Saved{ReplacedBy: "next"}) },
 			"own_port":   func() { app.Web.OwnPortOpen = true },

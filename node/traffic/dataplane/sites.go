@@ -107,7 +107,7 @@ func rankForHost(c *spec.Cluster, name string) int {
 		return 0
 	}
 	app := c.Apps.Get(name)
-	if app.Saved().ReplacedBy != "" || isSuperseded(app, c.Apps.Get(c.Sources[app.ProjectName()].MainApp)) {
+	if app.ReplacedBy != "" || isSuperseded(app, c.Apps.Get(c.Sources[app.ProjectName()].MainApp)) {
 		return 1
 	}
 	return 0

@@ -19,7 +19,7 @@ func (d *Store) Isolation() *isolation.Manager { return d.opts.Isolation }
 
 // Isolates reports whether an app's project has a user of its own here.
 func (d *Store) Isolates(app spec.App) bool {
-	hasOwnUser := app.HasOwnUser() || app.IsPreview()
+	hasOwnUser := app.Protection.HasOwnUser || app.IsPreview()
 	return d.opts.Isolation.IsOn() || (hasOwnUser && d.opts.Isolation.CanIsolateSingly())
 }
 
@@ -50,7 +50,7 @@ func (d *Store) AccountOf(app spec.App) supervisor.Account {
 	}
 	name := isolation.AppUser(app.Name)
 	if app.IsPreview() {
-		name = isolation.ProjectUser(app.PreviewID())
+		name = isolation.ProjectUser(app.PreviewID)
 	} else if !app.Bundle.IsZero() {
 		name = isolation.ProjectUser(foldername.Of(app.Bundle.Project))
 	}
@@ -186,7 +186,8 @@ func (d *Store) isolatesProject(folder string) bool {
 
 // WithBuildUser returns an app that is not deployed yet with the user that its project has, or gets as a new one.
 func (d *Store) WithBuildUser(app spec.App) spec.App {
-	return app.WithProtection(spec.Protection{HasOwnUser: d.isolatesProject(foldername.Of(app.Bundle.Project))})
+	app.Protection = spec.Protection{HasOwnUser: d.isolatesProject(foldername.Of(app.Bundle.Project))}
+	return app
 }
 
 // userHome returns the home folder of a project's user, or "" if projects share the node's.

@@ -45,7 +45,7 @@ func expectsCommonFiles(project string, apps iter.Seq2[string, spec.App]) bool {
 		if app.Placement.Pinned ||
 			app.Web.IsSite() ||
 			len(app.Addresses()) > 0 ||
-			len(app.Scaling().Clues) > 0 {
+			len(app.Scaling.Clues) > 0 {
 			return true
 		}
 		if !app.LooksLikeStep() {

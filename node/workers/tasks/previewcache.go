@@ -23,7 +23,7 @@ func namePreviewsWorkspace(of string) string { return previewsPrefix + foldernam
 // nameWorkspace returns the folder in which an app is built.
 func nameWorkspace(app spec.App) string {
 	if app.IsPreview() {
-		return namePreviewsWorkspace(app.Saved().Original)
+		return namePreviewsWorkspace(app.Original)
 	}
 	return foldername.Of(app.Bundle.Project)
 }

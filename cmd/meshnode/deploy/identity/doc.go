@@ -5,5 +5,5 @@
 //
 // Errors: an ambiguous match is an error that names the flag that resolves it.
 //
-// Read identity.go, evidence.go (comparing a folder with one project), takeover.go, successor.go, split.go, then cluster.go (the inputs).
+// Read identity.go, evidence.go (comparing a folder with one project), takeover.go, successor.go, then cluster.go (the inputs).
 package identity

@@ -337,10 +337,10 @@ func (c Claim) checkNotMerged(p api.Project) error {
 	if local == nil || foreign == nil {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, fmt.Sprintf("separate them: meshnode split %s; if they are one project: -project %s",
-		api.ShellQuote(p.Name), api.ShellQuote(c.trimStage(p.Name))), "nothing was changed: the project %s has %s from %s, and %s from %s",
-		p.Name,
-		local.Name, local.From, foreign.Name, foreign.From)
+	remedy := fmt.Sprintf("if they are one project: -project %s; otherwise save the files of %s with meshnode snapshot save, "+
+		"run meshnode delete %[2]s, and deploy each folder", api.ShellQuote(c.trimStage(p.Name)), api.ShellQuote(foreign.Name))
+	return api.Errorf(api.CodeConflict, remedy, "nothing was changed: the project %s has %s from %s, and %s from %s",
+		p.Name, local.Name, local.From, foreign.Name, foreign.From)
 }
 
 // ListOrphanedApps returns the project's running apps that are no longer in its app file.

@@ -14,7 +14,7 @@ func FindSuccessor(app spec.App, all api.Apps) string {
 	}
 	last := app
 	for range len(all) { // the successor may have been replaced too
-		next := all[last.Saved().ReplacedBy]
+		next := all[last.ReplacedBy]
 		if !last.Stopped || next.ProjectName() != app.ProjectName() {
 			break
 		}

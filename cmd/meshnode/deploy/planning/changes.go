@@ -61,12 +61,12 @@ func Compare(old, app spec.App) Change {
 }
 
 // Diff returns the settings in which two apps differ, sorted by key. It ignores what an app file cannot set: runtime state (Standing),
-// saved flags (Typed), and a one-time replacement order (which Lasting drops).
+// what it remembers (Saved), and a one-time replacement order (which Lasting drops).
 func Diff(old, app spec.App) []Difference {
 	old.Order = old.Order.Lasting()
-	old.Standing, old.Stopped, old.Name, old.Process.Typed = app.Standing, app.Stopped, app.Name, app.Process.Typed
+	old.Standing, old.Stopped, old.Name = app.Standing, app.Stopped, app.Name
 	out := []Difference{}
-	for _, d := range spec.Diff(old, app) {
+	for _, d := range spec.Diff(old.WithSaved(spec.Saved{}), app.WithSaved(spec.Saved{})) {
 		if IsSensitiveKey(d.Key) { // a value may be a password
 			d.From, d.To = "", ""
 		}

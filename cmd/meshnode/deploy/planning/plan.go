@@ -33,10 +33,11 @@ type Options struct {
 	SplitData     bool   // allow servers or workers to have separate copies of an app's data
 
 	// Source is stored with the project, so that later deploys recognize its folder.
-	Source                         *spec.Source
-	Removed                        []string          // apps to stop, because they have left their file
-	Renamed                        map[string]string // new app name -> previous name
-	Splits, AllowProductionSecrets bool              // move the apps to a new project; let a staging copy use production's secrets
+	Source                 *spec.Source
+	Removed                []string          // apps to stop, because they have left their file
+	Renamed                map[string]string // new app name -> previous name
+	AllowProductionSecrets bool              // let a stage use production's secrets
+	Isolate                bool              // give an older project its own user, and close its ports
 }
 
 // Grouping selects whether a plan is sent as one deployment, which the cluster leader executes, or as a request per app.
@@ -77,9 +78,9 @@ func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
 	}
 	for _, name := range opts.Removed {
 		old := current.Apps[name]
-		saved := old.Saved()
-		saved.IsRemoved = true
-		stop := planStop(old, old.Clone().WithSaved(saved))
+		removed := old.Clone()
+		removed.IsRemoved = true
+		stop := planStop(old, removed)
 		if stopsLast(old) {
 			p.Changes = append(p.Changes, stop)
 		} else {

@@ -15,7 +15,7 @@ var ErrUnchanged = errors.New("unchanged")
 // Request returns the deployment request for the plan.
 func (p Plan) Request() api.DeployRequest {
 	req := api.DeployRequest{Project: p.Project, SkipSteps: p.SkipSteps, Canary: p.Canary, Share: p.Share,
-		Source: p.Source, Renamed: p.Renamed, Splits: p.Splits, AllowProductionSecrets: p.AllowProductionSecrets}
+		Source: p.Source, Renamed: p.Renamed, Isolate: p.Isolate, AllowProductionSecrets: p.AllowProductionSecrets}
 	for _, c := range p.Changes {
 		if c.renew {
 			req.Renew = append(req.Renew, c.App)

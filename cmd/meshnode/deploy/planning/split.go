@@ -41,7 +41,7 @@ func (p Plan) checkSplit(old, app spec.App) error {
 func (p Plan) findDataAtStake(old, app spec.App) (data string, holders []string) {
 	isOnlyApp := p.isOnlyApp(app)
 	hadOneServer := old.Placement.IsSingle() || len(old.Placement.Nodes) == 1
-	leaderDecides := app.StartsAlone() && app.Scaling().Chosen != "" // it will look at the data
+	leaderDecides := app.StartsAlone() && app.Scaling.Chosen != "" // it will look at the data
 	isPinnedWriter := old.Placement.Pinned && evidence.MayWriteFiles(old)
 	var paths []string
 	switch {

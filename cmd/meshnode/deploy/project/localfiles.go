@@ -2,7 +2,6 @@ package project
 
 import (
 	"context"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -83,9 +82,6 @@ func (u Untracked) IsEnvFile(name string) bool {
 	_, isEnvFile := u.envs[name]
 	return isEnvFile
 }
-
-// ListEnvFiles returns the paths for which IsEnvFile is true.
-func (u Untracked) ListEnvFiles() []string { return slices.Sorted(maps.Keys(u.envs)) }
 
 // IsLocal reports whether a file is only for this machine: an env file for development, or ignored data. In doubt it is build output.
 func (u Untracked) IsLocal(name string) bool {

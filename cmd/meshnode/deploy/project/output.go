@@ -105,7 +105,7 @@ func (p *Project) findMissingVariable(variables []string, build BuildContext) st
 		name, value, _ := strings.Cut(entry, "=")
 		isUnchanged := build.WasSentAsIs && slices.ContainsFunc(p.Apps, func(app spec.App) bool {
 			old := p.Current[app.Name]
-			return old.Env[name] == value && !slices.Contains(old.Overrides(), spec.VariableOverride+name)
+			return old.Env[name] == value && !slices.Contains(old.Overrides, spec.VariableOverride+name)
 		})
 		if value != "" && !slices.Contains(build.Environ, entry) && !isUnchanged {
 			return "the build needs " + name

@@ -34,7 +34,7 @@ func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 			(p.Kind == kinds.Procfile && slices.ContainsFunc(p.Apps, func(a spec.App) bool { return a.Placement.Total == 0 }))
 		if !needsNoPin[app.Name] {
 			d.PinToSharedFiles(&next, keepUnpinned || d.flags.IsSet("pinned") || slices.Contains(d.file.keys[app.Name], "pinned") ||
-				slices.Contains(next.Overrides(), spec.PinnedOverride))
+				slices.Contains(next.Overrides, spec.PinnedOverride))
 		}
 		warnOfUnsharedPaths(d.Caller, old, next)
 		d.WarnOfEnvChanges(old, next)
@@ -46,10 +46,11 @@ func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 
 // recordSource notes what the next deploy needs to know about this one.
 func (d *draft) recordSource(app spec.App) spec.App {
-	saved := app.Saved()
-	saved.File, saved.IsRemoved, saved.SharedEnv = d.nameFile(), false, d.listSharedEnv()
-	saved.Original = d.id.original.Project
-	return app.WithSaved(saved)
+	app.ListedIn = d.nameFile()
+	app.IsRemoved = false
+	app.SharedEnv = d.listSharedEnv()
+	app.Original = d.id.original.Project
+	return app
 }
 
 // attachBundle returns app with the packed files and its shared paths, which are the files and folders that outlast releases.

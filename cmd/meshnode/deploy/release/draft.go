@@ -2,7 +2,6 @@ package release
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,9 +116,6 @@ func (d *draft) load(ctx context.Context) error {
 		}
 	}
 	d.decisions = slices.Insert(d.decisions, 0, Decision{"project", d.id.Project, d.id.Reason})
-	if d.Stage != "" {
-		return cmp.Or(d.checkRoot(), d.Client.CheckStageRules(ctx))
-	}
 	return d.checkRoot()
 }
 

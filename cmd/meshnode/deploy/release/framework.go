@@ -13,7 +13,7 @@ func (d *draft) addFrameworkVariables() {
 	for i, app := range d.folder.Apps {
 		old := d.folder.Current[app.Name]
 		for name, value := range kinds.ListNeededVariables(app) {
-			isOurs := !d.isFile && app.Env[name] == old.Env[name] && slices.Contains(old.Saved().Defaults, spec.VariableOverride+name)
+			isOurs := !d.isFile && app.Env[name] == old.Env[name] && slices.Contains(old.Defaults, spec.VariableOverride+name)
 			if isOurs || !hasVariable(app, name) {
 				app = withVariable(app, name, value)
 			}

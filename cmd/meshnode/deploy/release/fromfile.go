@@ -168,7 +168,7 @@ func (d *draft) refuseLostHosts(ctx context.Context) error {
 	for _, app := range d.folder.Apps {
 		old := d.folder.Current[app.Name]
 		if len(old.Web.Hosts) == 0 || len(app.Web.Hosts) > 0 || slices.Contains(d.file.keys[app.Name], "hosts") ||
-			slices.Contains(old.Overrides(), spec.HostsOverride) {
+			slices.Contains(old.Overrides, spec.HostsOverride) {
 			continue
 		}
 		// Start (the app runs package.json's start script) and NoFile both mean that the last deploy had no app file.

@@ -146,7 +146,7 @@ func (d *draft) fetchPreviousApp(ctx context.Context, name string) (old spec.App
 	if !known && d.id.originalErr != nil {
 		return old, desc, d.id.originalErr
 	}
-	d.inheritsNumber = old.Scaling().Chosen == "" && (known || old.Workers > 0)
+	d.inheritsNumber = old.Scaling.Chosen == "" && (known || old.Workers > 0)
 	old = evidence.Withdraw(old) // chooseScaling restores the choice
 	desc, err = api.Ask(ctx, d.Client, api.OpDescribe, api.None{}, old.Name)
 	if err == nil && !known {

@@ -59,7 +59,7 @@ func (f folderApps) newClaim(stage string) identity.Claim {
 	}
 	c.Source.Stage, c.Source.MainApp = stage, appfile.StagedName(project.MainApp(f.apps), stage)
 	for _, app := range f.apps {
-		if stage != "" && !slices.Contains(app.Overrides(), spec.HostsOverride) {
+		if stage != "" && !slices.Contains(app.Overrides, spec.HostsOverride) {
 			app, _ = appfile.CopyForStage(app, spec.App{}, stage) // the deploy reports this error later
 		}
 		if f.guessed[app.Name] {

@@ -11,7 +11,6 @@ import (
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/api/feature"
 	"meshnode/node/portable/bundle"
 	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
@@ -25,13 +24,6 @@ const (
 // withholdUntracked makes a laptop's upload equal that of a fresh clone: local files stay, and env files become secrets.
 func (b *builder) withholdUntracked(ctx context.Context, src *bundle.Source) {
 	untracked := b.folder.ListUntracked(ctx, b.Environ, b.Shared, b.Stage)
-	if !b.id.cluster.Level.Supports(feature.SecretFiles) {
-		if files := untracked.ListEnvFiles(); len(files) > 0 {
-			b.Logf("warning: until all servers are upgraded, %s and ignored data are uploaded as ordinary files, unless %s lists them",
-				strings.Join(files, ", "), bundle.IgnoreFile)
-		}
-		return
-	}
 	b.untracked = untracked
 	src.IsLocal, src.IsPrivate = untracked.IsLocal, untracked.IsEnvFile
 	src.CheckLocal = func(paths []string) error {

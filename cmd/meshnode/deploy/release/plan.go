@@ -13,7 +13,7 @@ import (
 func (d *draft) planRelease(ctx context.Context, apps []spec.App) (planning.Plan, error) {
 	o := planning.Options{Start: true, Grouping: planning.AsOneUnit, Project: d.id.Project, Canary: d.CanaryServers,
 		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles, SplitData: d.SplitData, Source: &d.id.Source, Renamed: d.id.Renamed,
-		AllowProductionSecrets: d.AllowProductionSecrets}
+		AllowProductionSecrets: d.AllowProductionSecrets, Isolate: d.Isolate}
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
 		return planning.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}

@@ -208,7 +208,7 @@ func (d *draft) keepScriptSettings() {
 	}
 	for name, old := range d.folder.Current {
 		for _, variable := range slices.Concat(slices.Sorted(maps.Keys(old.Env)), slices.Sorted(maps.Keys(old.Process.SecretEnv))) {
-			if key := spec.VariableOverride + variable; !slices.Contains(old.Saved().Defaults, key) {
+			if key := spec.VariableOverride + variable; !slices.Contains(old.Defaults, key) {
 				old = old.WithOverride(key, true)
 			}
 		}

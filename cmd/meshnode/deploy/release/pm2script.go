@@ -14,9 +14,6 @@ import (
 	"meshnode/store/spec"
 )
 
-// pm2Prefix begins the entries of spec.Saved.Flags that record what PM2's command said at the last deploy.
-const pm2Prefix = "pm2."
-
 // pm2Settings are what a command of PM2 sets for a script: the flags of the same name, and "env.NAME". A setting applies when the
 // command changes it, so that what the operator has set since then stays.
 type pm2Settings struct {
@@ -34,13 +31,7 @@ func listPM2Flags() map[string]string {
 }
 
 func (d *draft) readPM2Settings(start kinds.PM2Start, old spec.App) pm2Settings {
-	s := pm2Settings{now: make(map[string]string), before: make(map[string]string)}
-	for _, entry := range old.Saved().Flags {
-		if entry, isPM2 := strings.CutPrefix(entry, pm2Prefix); isPM2 {
-			key, value, _ := strings.Cut(entry, "=")
-			s.before[key] = value
-		}
-	}
+	s := pm2Settings{now: make(map[string]string), before: old.PM2Digests}
 	for name := range listPM2Flags() {
 		s.now[name] = start.Option(name, d.lookUpVariable(old))
 	}
@@ -81,10 +72,9 @@ func (s pm2Settings) setFlags(flags *appfile.Flags, old spec.App) error {
 // applyTo returns app with the variables that have changed, and with the record. named is the app that this deploy's flags alone make.
 func (s pm2Settings) applyTo(app, named spec.App) spec.App {
 	app.Env = maps.Collect(maps.All(app.Env))
-	saved := app.Saved()
-	saved.Flags = slices.DeleteFunc(saved.Flags, func(entry string) bool { return strings.HasPrefix(entry, pm2Prefix) })
+	app.PM2Digests = make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(s.now)) {
-		saved.Flags = append(saved.Flags, pm2Prefix+key+"="+digest(s.now[key]))
+		app.PM2Digests[key] = digest(s.now[key])
 		name, isVariable := strings.CutPrefix(key, spec.VariableOverride)
 		_, isSecret := app.Process.SecretEnv[name]
 		_, isSet := app.Env[name]
@@ -101,7 +91,7 @@ func (s pm2Settings) applyTo(app, named spec.App) spec.App {
 			delete(app.Env, name)
 		}
 	}
-	return app.WithSaved(saved)
+	return app
 }
 
 // resolveWithPM2 calls resolve, which makes an app from flags, and gives that app what PM2's command says. start may be nil.

@@ -15,22 +15,13 @@ func FindLimit(ctx context.Context, client *api.Client) (string, error) {
 	return caller.Project, err
 }
 
-// AskForPreviews is api.Ask with a clear error from a server that has no previews.
-func AskForPreviews[In, Out any](ctx context.Context, client *api.Client, op api.Operation[In, Out], in In) (Out, error) {
-	out, err := api.Ask(ctx, client, op, in)
-	if api.ReasonOf(err) == api.ReasonUnknownRoute {
-		err = api.Errorf(api.CodeOutdated, "upgrade it first: meshnode server upgrade", "the server's meshnode is too old for previews")
-	}
-	return out, err
-}
-
 // openPreview has the cluster create or renew the preview, because the build may need its databases.
 func (s *source) openPreview(ctx context.Context) error {
 	of, err := s.findProduction(ctx)
 	if err != nil {
 		return err
 	}
-	preview, err := AskForPreviews(ctx, s.caller.Client, api.OpOpenPreview, api.PreviewRequest{Of: of, Name: s.Stage, DryRun: s.DryRun})
+	preview, err := api.Ask(ctx, s.caller.Client, api.OpOpenPreview, api.PreviewRequest{Of: of, Name: s.Stage, DryRun: s.DryRun})
 	if err != nil {
 		return err
 	}
@@ -78,7 +69,7 @@ func (d *draft) shapePreview(ctx context.Context) error {
 func (d *draft) checkNoPreview() error {
 	for _, app := range d.folder.Apps {
 		if d.folder.Current[app.Name].IsPreview() {
-			return usagef("%s is a preview; deploy it with -preview %s", d.id.Project, d.folder.Current[app.Name].Saved().Stage)
+			return usagef("%s is a preview; deploy it with -preview %s", d.id.Project, d.folder.Current[app.Name].Stage)
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ type Request struct {
 
 	Schedules *bool // whether the jobs of a stage run on their schedules; nil to keep the choice of the last deploy
 
-	DryRun, LeaveFiles, SplitData, SwitchEnv, AllowProductionSecrets bool
+	DryRun, LeaveFiles, SplitData, SwitchEnv, AllowProductionSecrets, Isolate bool
 }
 
 // Decision is one thing that Prepare has chosen, and why.

@@ -15,7 +15,7 @@ import (
 // usualFile stands for meshnode.yaml and ecosystem.config.js, one of which may replace the other.
 const usualFile = "app-file"
 
-// nameFile returns the spec.Saved.File of this deploy's apps. Several folders may deploy into one project, each with a file of the same
+// nameFile returns the spec.Saved.ListedIn of this deploy's apps. Several folders may deploy into one project, each with a file of the same
 // name.
 func (d *draft) nameFile() string {
 	origin := "@" + digest(cmp.Or(d.id.Source.Origins...))
@@ -52,7 +52,7 @@ func (d *draft) findRemovedApps(ctx context.Context) (api.Apps, error) {
 
 // hasListed reports whether this deploy's file has listed an app. An app without that record must have come with the last deploy.
 func (d *draft) hasListed(app spec.App) bool {
-	if file := app.Saved().File; file != "" {
+	if file := app.ListedIn; file != "" {
 		return file == d.nameFile()
 	}
 	record, _ := d.id.cluster.Find(d.id.Project)

@@ -20,7 +20,7 @@ func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
 			apps[i] = app.WithScaling(spec.Scaling{})
 			continue
 		}
-		clues := old.Scaling().Clues
+		clues := old.Scaling.Clues
 		if !app.SameProcess(old) || app.Web.IsHTTP() != old.Web.IsHTTP() {
 			clues = evidence.DropHandled(project.ReadClues(d.folder.Root, d.withDatabases(d.folder.Apps[i])), app, given)
 			clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
@@ -41,7 +41,7 @@ func (d *draft) scaleApp(app, old spec.App) spec.App {
 		!d.inheritsNumber:
 		app = evidence.Choose(app)
 	case isNew:
-	case !namesNumber || old.Scaling().Chosen == spec.Affinity:
+	case !namesNumber || old.Scaling.Chosen == spec.Affinity:
 		app = evidence.Carry(app, old)
 	case !d.isNamed(app, spec.PinnedOverride):
 		app = evidence.KeepPin(app, old)
@@ -66,11 +66,11 @@ func (d *draft) hasLastingApp() bool {
 }
 
 func (d *draft) isNamed(app spec.App, key string) bool {
-	return d.flags.IsSet(key) || slices.Contains(d.file.keys[app.Name], key) || slices.Contains(app.Overrides(), key)
+	return d.flags.IsSet(key) || slices.Contains(d.file.keys[app.Name], key) || slices.Contains(app.Overrides, key)
 }
 
 func (d *draft) recordScaling(app spec.App) {
-	s := app.Scaling()
+	s := app.Scaling
 	needed, limiting := evidence.Judge(s.Clues)
 	choice := evidence.DescribeSpread(s.Chosen)
 	reason, _ := evidence.Explain(limiting, nil)
@@ -102,7 +102,7 @@ func (r *Release) reportConclusions(ctx context.Context) {
 		d.WarnOfState(ctx, app, planned, d.hasSiblings())
 		now, before := evidence.DescribeChoice(app, d.hasSiblings()), d.folder.Current[app.Name]
 		switch {
-		case now.What == "" && planned.Scaling().Chosen == spec.EveryCore:
+		case now.What == "" && planned.Scaling.Chosen == spec.EveryCore:
 			d.Logf("%s", evidence.DescribeBlindSpot(app, d.hasSiblings()))
 		case now.What != evidence.DescribeChoice(before, d.hasSiblings()).What || before.IsObserved() || evidence.HasOutgrownChoice(app):
 			d.logMessage("", now)
@@ -114,7 +114,7 @@ func (r *Release) reportConclusions(ctx context.Context) {
 func (r *Release) ReportGuesses() {
 	d := r.draft
 	for _, app := range r.apps {
-		if app.Scaling().Chosen != d.folder.Current[app.Name].Scaling().Chosen {
+		if app.Scaling.Chosen != d.folder.Current[app.Name].Scaling.Chosen {
 			m := evidence.DescribeChoice(app, d.hasSiblings())
 			d.logMessage("", evidence.Message{What: m.What, Remedy: m.Remedy})
 		}

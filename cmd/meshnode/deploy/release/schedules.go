@@ -9,13 +9,13 @@ func (d *draft) chooseSchedules(apps []spec.App) {
 	}
 	isOn := false
 	for _, old := range d.folder.Current {
-		isOn = isOn || old.HasSchedules()
+		isOn = isOn || old.HasSchedules
 	}
 	if d.Schedules != nil {
 		isOn = *d.Schedules
 	}
 	for i, app := range apps {
-		apps[i] = app.WithSchedules(isOn)
+		apps[i].HasSchedules = isOn
 		if apps[i].IsScheduleOff() {
 			d.Logf("%s: its schedule is off, as in every stage; to turn it on: -schedules", app.Name)
 		}

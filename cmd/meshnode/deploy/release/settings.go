@@ -14,7 +14,7 @@ import (
 func (d *draft) resolveSettings(ctx context.Context) error {
 	p := &d.folder
 	given := appfile.Given{Flags: d.flags, Environ: d.Environ, Shared: d.Shared, ResetShared: d.ResetShared, Build: d.Build,
-		Subdir: p.Subdir, KeepsInferred: func(old spec.App, flags []string) bool { return d.keepInferredFlags(ctx, old, flags) }}
+		Subdir: p.Subdir, KeepsInferred: func(old spec.App) bool { return d.keepInferredFlags(ctx, old) }}
 	withHosts := slices.Clone(p.Apps)
 	for i, app := range p.Apps {
 		resolved, _ := appfile.Resolve(p.Current[app.Name], appfile.Given{File: &app}) // ResolveSettings reports the error
@@ -31,13 +31,12 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 }
 
 // keepInferredFlags is for apps of early versions of meshnode, which stored neither the flags nor the origin of a deploy.
-func (d *draft) keepInferredFlags(ctx context.Context, old spec.App, flags []string) bool {
+func (d *draft) keepInferredFlags(ctx context.Context, old spec.App) bool {
 	desc, _ := api.Ask(ctx, d.Client, api.OpDescribe, api.None{}, old.Name) // in doubt, the flags are kept
 	if desc.From != "" {
 		return false
 	}
-	d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", old.Name, strings.Join(flags, " -"))
-	old.Process.Typed = flags
+	d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", old.Name, strings.Join(appfile.FormatSavedFlags(old.Saved), " -"))
 	d.folder.Current[old.Name] = old
 	return true
 }
@@ -68,7 +67,7 @@ func warnOfMissingVariables(c Caller, apps []spec.App, current map[string]spec.A
 			continue
 		}
 		deployed++
-		for _, key := range app.Overrides() {
+		for _, key := range app.Overrides {
 			if name, isVariable := strings.CutPrefix(key, spec.VariableOverride); isVariable {
 				counts[name]++
 			}

@@ -74,7 +74,7 @@ func newStagedCopy(c Caller, original spec.App, stage string) (spec.App, error) 
 func (d *draft) listSharedEnv() []string {
 	var names []string
 	for _, old := range d.folder.Current {
-		names = append(names, old.Saved().SharedEnv...)
+		names = append(names, old.SharedEnv...)
 	}
 	return UpdateSharedEnv(names, d.SharedEnv)
 }

@@ -53,7 +53,7 @@ func (o Outcome) Text() string {
 	cut := 0
 	for _, n := range o.Nodes {
 		if n.CutFor != 0 && n.CutFor == o.Release {
-			cut += max(n.Cut, 1) // a server of 837473bd does not count
+			cut += n.Cut
 		}
 	}
 	if cut > 0 {

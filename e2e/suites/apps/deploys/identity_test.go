@@ -1,7 +1,6 @@
 package deploys
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -84,7 +83,7 @@ func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
 }
 
 // ProjectsRelease merges two repositories into one project if their steps have the same name, and its data folder keeps them so.
-func TestMergedProjectsAreSplit(t *testing.T) {
+func TestMergedProjectsAreSeparated(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	old, l := lab.Release(t, fixture.ProjectsRelease), lab.New(t, 1)
@@ -96,10 +95,7 @@ func TestMergedProjectsAreSplit(t *testing.T) {
 	shop := newClone(p, "shop", project.Migration, siteKeys("shop", "shop.test", ""))
 	blog := newClone(p, "blog", project.Migration, siteKeys("blog", "blog.test", ""))
 	expectCode(t, n.RunIn(shop.Dir, old, "deploy", "-settle", "0"), 0)
-	invoice := fixture.WriteFile(t, filepath.Join(n.Dir, "shared/shop/uploads/invoice"), "x")
-	if err := os.Chtimes(invoice, time.Now(), time.Now().Add(-time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	fixture.WriteFile(t, filepath.Join(n.Dir, "shared/shop/uploads/invoice"), "x")
 	expectCode(t, n.RunIn(blog.Dir, old, "deploy", "-settle", "0"), 0)
 	expectSite(blog, "blog.test", "/write", "1")
 	expectSite(blog, "blog.test", "/uploads", "[invoice,photo]")
@@ -111,16 +107,14 @@ func TestMergedProjectsAreSplit(t *testing.T) {
 	n.Restart()
 	suite.Ready(t, n, 2, time.Minute)
 
-	project.ExpectText(t, shop.Release("2", 2), "meshnode split shop")
-	project.ExpectText(t, n.Must("split", "shop"), "blog gets blog", "the step migrate is deleted")
-	expectSite(blog, "blog.test", "/uploads", "[photo]")
+	project.ExpectText(t, shop.Release("2", 2), "-project shop", "meshnode snapshot save", "meshnode delete blog")
+	n.Must("delete", "blog")
 	shop.Release("2", 0)
 	blog.Release("3", 0)
 	shop.ExpectRuns("1 2")
 	blog.ExpectRuns("1 3")
 	expectSite(shop, "shop.test", "/uploads", "[invoice,photo]")
-	n.Must("rollback", "blog", "1")
-	expectSite(blog, "blog.test", "/uploads", "[photo]")
+	expectSite(blog, "blog.test", "/uploads", "[]")
 }
 
 func TestLastStepIsAStepAndHungStepIsNamed(t *testing.T) {

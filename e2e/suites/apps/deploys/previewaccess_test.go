@@ -159,7 +159,7 @@ func sendForgedDeploys(t *testing.T, raw rawClient, preview api.Preview) {
 		"may not deploy without -preview": func(r *api.DeployRequest, _ *spec.App) { r.Project = "new" },
 		"without its files":               func(r *api.DeployRequest, _ *spec.App) { r.Source = nil },
 		"may not use -same-secrets":       func(r *api.DeployRequest, _ *spec.App) { r.AllowProductionSecrets = true },
-		"cannot be split":                 func(r *api.DeployRequest, _ *spec.App) { r.Splits = true },
+		"a preview has no canary":         func(r *api.DeployRequest, _ *spec.App) { r.Canary = 1 },
 		"no longer an app of the project": func(r *api.DeployRequest, app *spec.App) { r.Renamed = map[string]string{app.Name: "shop"} },
 		"cannot be an app of the preview": func(_ *api.DeployRequest, app *spec.App) { app.Name = "shop" },
 		"may not use the host shop.test":  func(_ *api.DeployRequest, app *spec.App) { app.Web.Hosts = []string{"shop.test"} },

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/project"
-	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
 )
 
@@ -37,18 +35,25 @@ type rootProjects struct {
 
 func (p rootProjects) add(program, name, file string, port int) {
 	p.folders[name] = fixture.WriteFiles(p.t, map[string]string{"server.js": fmt.Sprintf(rootSite, file, port),
-		".env": "KEY=leaked\nOLD=1\n",
-		"meshnode.yaml": fmt.Sprintf("apps: [{name: %[1]s, script: server.js, total: 1, hosts: [%[1]s.example.com], "+
-			"shared_paths: [uploads], rollout: {watch: 100ms}}]", name)})
-	p.deploy(program, name)
+		".env": "KEY=leaked\nOLD=1\n"})
+	p.writeAppFile(name, "")
+	p.deploy(program, name, 0)
 }
 
-func (p rootProjects) deploy(program, name string) lab.Result {
-	p.t.Helper()
+func (p rootProjects) writeAppFile(name, keys string) {
+	fixture.WriteFile(p.t, filepath.Join(p.folders[name], "meshnode.yaml"), fmt.Sprintf("apps: [{name: %[1]s, script: server.js, "+
+		"total: 1, hosts: [%[1]s.example.com], shared_paths: [uploads], rollout: {watch: 100ms}, %s}]", name, keys))
+}
+
+func (p rootProjects) change(name string) {
 	fixture.WriteFile(p.t, filepath.Join(p.folders[name], "VERSION"), time.Now().String())
-	r := p.n.RunIn(p.folders[name], program, "deploy", "-settle", "0")
-	if r.Code != 0 {
-		p.t.Fatalf("exit code %d\n%s%s", r.Code, r.Out, r.Err)
+}
+
+func (p rootProjects) deploy(program, name string, code int, args ...string) lab.Result {
+	p.t.Helper()
+	r := p.n.RunIn(p.folders[name], program, append([]string{"deploy", "-settle", "0"}, args...)...)
+	if r.Code != code {
+		p.t.Fatalf("exit code %d, want %d\n%s%s", r.Code, code, r.Out, r.Err)
 	}
 	return r
 }
@@ -64,13 +69,12 @@ func (p rootProjects) expect(name string, port int, path, want string) {
 	})
 }
 
-func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
-	lab.Beside(t)
-	lab.NeedNode(t)
-	l, outside := lab.New(t, 1), lab.AppDir(t)
+// startRootProjects returns this version on a data folder whose projects have neither their own user nor closed ports.
+func startRootProjects(t *testing.T) rootProjects {
+	l := lab.New(t, 1)
 	l.NeedIsolation()
-	l.RunAsPlainRoot() // such a cluster was neither closed nor isolated
-	old, now := lab.Release(t, fixture.OldestPeer), lab.Binary(t)
+	l.RunAsPlainRoot()
+	old := lab.Release(t, fixture.DatabasesRelease)
 	n := l.Host(1).Prepare()
 	n.Program, n.AddsUsers = old, true
 	n.Restart()
@@ -78,16 +82,37 @@ func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
 	if r := n.RunBy(old, "set", "acme_ca=https://127.0.0.1:1/directory"); r.Code != 0 {
 		t.Fatal(r.Err)
 	}
-	p, reports := rootProjects{t, l, n, map[string]string{}}, fixture.Mkdir(t, filepath.Join(outside, "reports"))
-	p.add(old, "shop", "uploads/visits", 3000)
-	p.add(old, "files", filepath.Join(reports, "visits"), 3001)
-	p.expect("shop", 80, "/", "root")
 
-	n.Must("upgrade", now)
+	p := rootProjects{t, l, n, map[string]string{}}
+	reports := filepath.Join(fixture.Mkdir(t, filepath.Join(lab.AppDir(t), "reports")), "visits")
+	p.add(old, "shop", "uploads/visits", 3000)
+	p.add(old, "files", reports, 3001)
+	p.add(old, "same", "uploads/visits", 3003)
+	p.folders["plain"] = fixture.WriteFiles(t, map[string]string{"server.js": fmt.Sprintf(rootSite, reports, 3004)})
+	p.deploy(old, "plain", 0, "-name", "plain", "-total", "1", "-host", "plain.example.com", "server.js")
+
+	err := n.Stop(time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Program = ""
+	n.Restart()
+	return p
+}
+
+func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	p, now := startRootProjects(t), lab.Binary(t)
+	n := p.n
 	p.expect("shop", 80, "/", "root") // still by plain HTTP
-	p.expect("files", 3001, "/", "root")
+
 	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".env"), "KEY=fresh\n")
-	project.ExpectText(t, p.deploy(now, "shop"), "own user in place of root", "closed to other machines")
+	p.change("shop")
+	project.ExpectText(t, p.deploy(now, "shop", 2), "nothing was changed", "-isolate", "user: root and own_port: true")
+	p.expect("shop", 3000, "/env", "KEY=leaked\nOLD=1\n")
+
+	project.ExpectText(t, p.deploy(now, "shop", 0, "-isolate"), "own user in place of root", "closed to other machines")
 	p.expect("shop", 80, "/", "mn-shop")
 	p.expect("shop", 3000, "/", "")
 	p.expect("files", 80, "/call/3000", "mn-shop")
@@ -98,18 +123,26 @@ func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
 	p.expect("shop", 80, "/env", "KEY=fresh\nOLD=1\n")
 	p.expect("shop", 80, "/", "mn-shop")
 	p.expect("shop", 3000, "/", "")
+	p.deploy(now, "shop", 0)
 
-	t.Log("a project that would lose a folder and a client")
-	p.deploy(now, "files")
+	t.Log("a project whose files have not changed")
+	p.deploy(now, "same", 0, "-isolate")
+	p.expect("same", 80, "/", "mn-same")
+	p.expect("same", 3003, "/", "")
+
+	t.Log("projects that stay as they are, with an app file and without one")
+	p.change("files")
+	p.deploy(now, "files", 2)
+	p.writeAppFile("files", "user: root, own_port: true")
+	p.deploy(now, "files", 0)
 	p.expect("files", 3001, "/", "root")
-	suite.AwaitOutput(t, n, "the user mn-files would have no access to "+reports, "status")
-	suite.AwaitOutput(t, n, l.ClientIP()+" has connected", "status")
-	err := os.Chmod(filepath.Join(reports, "visits"), 0o666)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.deploy(now, "files")
-	p.expect("files", 3001, "/", "mn-files")
+
+	p.change("plain")
+	project.ExpectText(t, p.deploy(now, "plain", 2, "-name", "plain", "server.js"), "-user root -own-port")
+	p.deploy(now, "plain", 0, "-name", "plain", "-user", "root", "-own-port", "server.js")
+	p.change("plain")
+	p.deploy(now, "plain", 0, "-name", "plain", "server.js")
+	p.expect("plain", 3004, "/", "root")
 
 	t.Log("a new project, and a new host")
 	p.add(now, "blog", "uploads/visits", 3002)

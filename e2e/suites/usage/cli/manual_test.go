@@ -87,7 +87,6 @@ var testedElsewhere = map[string][]string{
 	"TestRedisSurvivesItsServer":          {"meshnode server reboot"},
 	"TestRunPutsItsAppOnce":               {"meshnode run server.js"},
 	"TestSmallThirdServer":                {"meshnode -no-workers -join 10.0.0.1:7946"},
-	"TestMergedProjectsAreSplit":          {"meshnode split <project>"},
 	"TestReleaseGetsTheNodeThatItAsksFor": {"meshnode set node_mirror=https://mirror.example.com/node"},
 	"TestCallsThatTheKernelLacks":         {"meshnode kill"},
 	"TestServersLeaveByName":              {"meshnode leave <server>"},

@@ -110,13 +110,6 @@ var (
 		"have it listen on another port"}
 	OwnPortOpen = ServiceExposed.newVariant("",
 		"close the ports of all sites: meshnode set own_ports=closed; own_port: true keeps one open")
-	OwnPortKept = Kind{"not_converted", note, "{app}: its own port stays open to the network, because {subject} has connected to it",
-		"to close it, deploy with -no-own-port or own_port: false; to keep it, with own_port: true"}
-	OwnPortUnknown = Kind{"not_converted", note,
-		"{app}: its own port stays open to the network, because it had clients that the node has not seen",
-		"the next deploy closes it, unless another machine connects; own_port: true keeps it open"}
-	RootKept = Kind{"not_converted", note, "{subject} runs as root, because {why}",
-		"change that, and the next deploy of new files gives it its own user; user: root keeps it as it is"}
 	CallerRefused = Kind{"caller_refused", warning, "{app} has refused {subject} at its closed port on {nodes}",
 		"if that project may bypass the site's guards: meshnode change {app} {flags}"}
 	ProgramExposed = Kind{"exposed", note,

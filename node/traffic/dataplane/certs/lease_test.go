@@ -71,7 +71,7 @@ func abandonedLockExpires(t *testing.T) {
 	if err := b.Lock(t.Context(), "x"); err != nil || time.Since(begun) > leaseTimeout+time.Second {
 		t.Fatalf("%v after %v", err, time.Since(begun))
 	}
-	if err := a.Unlock(t.Context(), "x"); err != nil || !b.isHeldBy("x", b.leases.held["x"]) {
+	if err := a.Unlock(t.Context(), "x"); err != nil || !b.isHeldBy(b.cluster.State(), "x", b.leases.held["x"]) {
 		t.Errorf("who has lost a lock gives away that of another: %v", err)
 	}
 	if err := b.Unlock(t.Context(), "x"); err != nil {

@@ -2,7 +2,6 @@ package certs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"regexp"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"github.com/caddyserver/certmagic"
 	"github.com/mholt/acmez/v3/acme"
 
-	"meshnode/store/fsm"
+	"meshnode/node/cluster/sealed"
 	"meshnode/store/spec"
 )
 
@@ -91,28 +90,16 @@ func (t *Terminator) loadRetryState(c *spec.Cluster, host string) retryState {
 	return t.readRetrySecret(c, retrySecret(c, host))
 }
 
-func (t *Terminator) readRetrySecret(c *spec.Cluster, name string) (r retryState) {
-	if s, ok := c.Secrets[name]; ok {
-		if text, err := t.vault.decryptSecret(name, s); err != nil || json.Unmarshal([]byte(text), &r) != nil {
-			return retryState{}
-		}
-	}
-	return r
+func (t *Terminator) readRetrySecret(c *spec.Cluster, name string) retryState {
+	state, _ := sealed.New[retryState](t.vault.store(), name).Load(c) // without it, the next order only comes sooner
+	return state
 }
 
 // saveRetryState stores a host's retry state for the next leader, and its failure reason for operators.
 func (m *orderManager) saveRetryState(ctx context.Context, h *hostState) {
 	c := m.term.vault.cluster.State()
 	if stored, next := m.term.loadRetryState(c, h.host), h.retry.toStored(); stored != next {
-		var err error
-		if name := retrySecret(c, h.host); next != (retryState{}) {
-			var text []byte
-			if text, err = json.Marshal(next); err == nil {
-				_, err = m.term.vault.putSecret(ctx, name, string(text), fsm.Any)
-			}
-		} else if _, err = m.term.vault.deleteSecret(ctx, name, fsm.Any); isGone(err) {
-			err = nil
-		}
+		err := sealed.New[retryState](m.term.vault.store(), retrySecret(c, h.host)).Put(ctx, next)
 		if err != nil && ctx.Err() == nil {
 			m.term.log.Warn("cannot save the certificate retry state", "what", h.host, "err", err)
 		}

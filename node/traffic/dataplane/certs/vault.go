@@ -8,6 +8,7 @@ import (
 
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/cluster/sealed"
 	"meshnode/node/portable/api"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -20,6 +21,8 @@ type vault struct {
 	cluster *cluster.View
 	keys    *join.Keyring // nil with -insecure
 }
+
+func (v *vault) store() sealed.Store { return sealed.Store{Config: v.cluster, Keys: v.keys} }
 
 // checkWritable returns an error for the operator if secrets cannot be stored.
 func (v *vault) checkWritable() error {

@@ -139,9 +139,6 @@ func (l *Ledger) sendBatch(ctx context.Context, m mesh.Member, p *peer) (has int
 	batch, upTo := l.listSince(p.has)
 	l.mu.Unlock()
 	theirs, err := l.opts.Ask(ctx, m, batch)
-	if api.IsUnknownRoute(err) { // an older version, which gets everything after its upgrade
-		err = nil
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p.isFailing = err != nil
