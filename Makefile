@@ -6,7 +6,7 @@ FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
 .PHONY: build build-servers build-macos help install uninstall packages demo check format lint fuzz fuzz-short sim clean
-.PHONY: test test-all test-plain test-race test-slow test-models test-promises test-suites test-long test-packages
+.PHONY: test test-all test-timed test-plain test-race test-slow test-models test-promises test-suites test-long test-packages
 .PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -54,40 +54,47 @@ slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 PREPARE = $(GO) mod download && $(PLAIN) build -trimpath ./...
 
 ifdef RACE
-# Each package is in one of test-plain, test-race and test-slow, so no test runs twice.
+# No test runs twice. The targets in BESIDE only compute, so they use the time in which the tests of packages wait.
 test:
 	@$(PREPARE)
-	@status=0; for target in test-plain test-race; do .ci/stage "test: $$target" make --no-print-directory $$target || status=1; done; \
+	@status=0; .ci/stage "test: test-timed" make --no-print-directory test-timed || status=1; \
+	.ci/beside $(BESIDE) >bin/beside.log 2>&1 & beside=$$!; \
+	for target in test-plain test-race; do .ci/stage "test: $$target" make --no-print-directory $$target || status=1; done; \
+	wait $$beside || status=1; cat bin/beside.log; \
 	exit $$status
 else
 # A go command for each package, because "go test -exec" would switch the cache of results off.
 test: ## the short tests; needs no root and installs nothing. RACE=1 adds the slow ones and the race detector
 	@$(PREPARE)
 	@mkdir -p bin; { echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 \
-	  "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); \
+	  "$(ISOLATE)" $(GO) test -trimpath -vet=off -short -skip '$(call matching,$(TIMED))' $(ARGS); \
 	echo $$? >bin/$@.status; } 2>&1 | tee bin/$@.log; status=$$(cat bin/$@.status); \
-	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
+	echo "skipped: slow and timed tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 endif
 
-# These only compute, while the tests of packages often wait. They end before the suites, which need the whole machine.
-BESIDE ?= test-slow test-models
+ALL_LOGS = $(patsubst %,bin/test-%.log,timed plain race slow models suites)
 
-test-all: ## make test RACE=1, test-slow, test-models and test-suites; as root, and installs what they need
-	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
+test-all: ## all of .ci/run, fuzzing, the simulations and every suite; as root. It records the results in e2e/results.txt
+	@status=0; mkdir -p bin; rm -f bin/stages.txt $(ALL_LOGS); left="$$(.ci/setup)" || status=1; \
 	run() { .ci/stage $$1 make --no-print-directory "$$@" || { status=1; failed="$$failed $$1"; }; }; \
-	.ci/beside $(BESIDE) >bin/beside.log 2>&1 & beside=$$!; \
-	run test RACE=1; \
-	wait $$beside || { status=1; failed="$$failed beside"; }; cat bin/beside.log; \
+	run fuzz-short; \
+	run test RACE=1 BESIDE='check build-macos test-slow test-models' MACS=arm64; \
 	run test-suites; \
-	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
-	for target in $$failed; do echo "$$target failed:"; \
-	  logs=bin/$$target.log; [ $$target != test ] || logs='bin/test-plain.log bin/test-race.log'; \
-	  grep -hE -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' $$logs | \
-	    grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; \
-	  .ci/failures $$logs | head -n 12; done; \
+	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; \
+	else .ci/check-skips .ci/allowed-skips $(ALL_LOGS) || status=1; fi; \
+	$(PLAIN) run -trimpath ./e2e/cmd/pool -record $$(ls $(ALL_LOGS)) || status=1; \
+	echo "times of the stages:"; cat bin/stages.txt; \
+	[ -z "$$failed" ] || { echo "failed:$$failed"; .ci/failures $$(ls $(ALL_LOGS)) | head -n 40; }; \
 	exit $$status
+
+# These put a limit on a time of the real clock, so test-timed runs them one by one. e2e/arch finds any that is missing here.
+TIMED := TestLastingConnectionsAreKeptAlive TestLargestClientDoesNotWaitForARelayAfterAnEviction TestSilentPeerIsEjected \
+  TestNobodyServesMeansReset TestSplitHeadIsReadAtOnce TestSilentClientsStallNobody TestPipeThatIsNotEmptied
+
+# matching returns the pattern for a list of names.
+matching = ^($(subst $() ,|,$(strip $(1))))\b
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
 SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/suites/apps/tenants
@@ -106,11 +113,16 @@ runPackages = mkdir -p bin; $(1) -trimpath -vet=off -shuffle=on -timeout=$(TIMEO
 	grep -E -A40 '^(panic:|WARNING: DATA RACE|\# |goleak)' bin/$@.log; grep -h '^-test.shuffle' bin/$@.log; echo "all output: bin/$@.log"; }; exit $$status
 
 test-plain:
-	@$(call runPackages,$(PLAIN) test -p 4,$(call slowestFirst,$(filter-out $(CONCURRENT) $(SIMULATIONS),$(TESTED))))
+	@$(call runPackages,$(PLAIN) test -p 4 -skip '$(call matching,$(TIMED))',$(call slowestFirst,$(filter-out $(CONCURRENT) $(SIMULATIONS),$(TESTED))))
 
 # The race detector needs cgo. The tags keep libc out of the look-up of users and names, as in the binary that users get.
+RACE_TEST = CGO_ENABLED=1 $(GO) test -race -tags 'osusergo netgo'
+
 test-race:
-	@$(call runPackages,CGO_ENABLED=1 $(GO) test -race -tags 'osusergo netgo' -p 4 -skip '$(MODELS)',$(call slowestFirst,$(CONCURRENT)))
+	@$(call runPackages,$(RACE_TEST) -p 4 -skip '$(MODELS)|$(call matching,$(TIMED))',$(call slowestFirst,$(CONCURRENT)))
+
+test-timed:
+	@$(call runPackages,$(RACE_TEST) -p 1 -parallel 1 -run '$(call matching,$(TIMED))',$(call foldersWith,^func $(subst ^,,$(call matching,$(TIMED)))))
 
 test-slow:
 	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
@@ -118,28 +130,22 @@ test-slow:
 test-models:
 	@$(call runPackages,$(PLAIN) test -run '$(MODELS)',$(MODELLED))
 
-# The times are kept outside the clone, where the next run finds them.
-TIMES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/meshnode-tests/times.txt
-PROMISE_TIMES ?= $(dir $(TIMES))promise-times.txt
-
-test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
+test-suites: ## the suites at their usual size; ONLY=PATTERN selects tests by name
 	@$(PLAIN) build -trimpath -o bin/pool ./e2e/cmd/pool || exit; rm -f bin/$@.passed; \
-	{ bin/pool -times "$(TIMES)" -run '$(or $(value ONLY),.)' $(ARGS) $(SUITES) && touch bin/$@.passed; } | tee bin/$@.log; \
-	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
+	{ bin/pool -run '$(or $(value ONLY),.)' $(ARGS) $(SUITES) && touch bin/$@.passed; } | tee bin/$@.log; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
 
 # The pool builds only those of the folders that have such a test.
 test-promises: ## the tests that docs/guarantees.md names for every change; as root
 	-@.ci/setup
 	@$(PLAIN) build -trimpath -o bin/pool ./e2e/cmd/pool || exit; rm -f bin/$@.passed; \
-	{ bin/pool -promises -times "$(PROMISE_TIMES)" $(ARGS) $(SUITES) $(TESTED) && touch bin/$@.passed; } | tee bin/$@.log; \
-	echo "the longest tests, of $(PROMISE_TIMES):"; head -n 20 "$(PROMISE_TIMES)"; \
+	{ bin/pool -promises $(ARGS) $(SUITES) $(TESTED) && touch bin/$@.passed; } | tee bin/$@.log; \
 	.ci/check-skips .ci/allowed-skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
 
 suiteFolders = $(or $(filter %/$(1),$(LONG) $(SUITES)),$(error there is no suite $(1); \
   run make test, make test-all, or one of: $(addprefix test-,$(sort long packages promises $(notdir $(SUITES) $(LONG))))))
 
-# The pool leaves out their tests that only repeat CI.
+# The pool leaves out their tests that only repeat make test-all.
 ROTATED = $(FIRST) $(filter-out $(FIRST),$(sort $(notdir $(LONG) $(SUITES))))
 TIME ?= 3h
 
@@ -159,7 +165,7 @@ test-%: ## the suite NAME at full size, as root; see docs/development.md
 	-@.ci/setup
 	@mkdir -p bin; rm -f bin/$@.passed
 	{ $(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS) && touch bin/$@.passed; } | tee bin/$@.log
-	@$(if $(IS_PARTIAL),echo "no pass is recorded with ARGS or for subtests",$(PLAIN) run -trimpath ./e2e/cmd/pool -record bin/$@.log)
+	@$(if $(IS_PARTIAL),echo "no result is recorded with ARGS or for subtests",$(PLAIN) run -trimpath ./e2e/cmd/pool -record -long bin/$@.log)
 	@.ci/skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
 
 check: format lint ## formatting, vet and the linter

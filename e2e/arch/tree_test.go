@@ -39,7 +39,7 @@ type rule struct {
 
 func rules() []rule {
 	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, cohesionRules,
-		wordRules, logRules, moduleRules, pageRules, promiseRules)
+		wordRules, logRules, moduleRules, pageRules, promiseRules, timingRules)
 }
 
 func TestRules(t *testing.T) {

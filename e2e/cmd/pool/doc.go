@@ -5,5 +5,5 @@
 // Concurrency: a goroutine for each running test; the report has a lock.
 //
 // Read main.go, then test.go (one test), report.go (results and times) and promises.go. The rotation is in rotation.go, sizes.go (which
-// tests belong to it), history.go (when each last passed) and record.go (the passes of "make test-NAME").
+// tests belong to it), history.go (the results so far) and record.go (which adds those of a log).
 package main

@@ -3,27 +3,67 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
 
 const (
-	historyHeader = "# By make test-long and test-NAME: each test, the time and commit of its last pass at full size, and its duration.\n"
+	historyHeader = "# Written by make: each test, its passes and failures, its last duration, and its last pass and failure with the commit.\n"
 	never         = "-"
+	entryFields   = 5
 )
 
 // entry is what is known of a test. The zero value is a test that has never run.
 type entry struct {
-	passed time.Time
-	commit string
-	took   time.Duration
+	passes, failures int
+	took             time.Duration
+	passed, failed   moment // the last ones
 }
 
-// history is the file that says when each test last passed at its full size. It is committed, so that all clones share one rotation.
+// moment is when a test ran, and on which commit.
+type moment struct {
+	time   time.Time
+	commit string
+}
+
+// with returns the entry after one more run. A failure keeps the duration of the last pass, because it may have ended early.
+func (e entry) with(hasPassed bool, took time.Duration, at moment) entry {
+	if !hasPassed {
+		e.failures++
+		e.failed = at
+		return e
+	}
+
+	e.passes++
+	e.passed = at
+	e.took = took
+	return e
+}
+
+func (m moment) String() string {
+	if m.time.IsZero() {
+		return never
+	}
+	return m.time.UTC().Format(time.RFC3339) + "@" + m.commit
+}
+
+func parseMoment(text string) (moment, error) {
+	if text == never {
+		return moment{}, nil
+	}
+
+	date, commit, _ := strings.Cut(text, "@")
+	at, err := time.Parse(time.RFC3339, date)
+	return moment{time: at, commit: commit}, err
+}
+
+// history is a file with the results of each test. It is committed, so that all clones know the same times and failures.
 type history struct {
 	path    string
 	entries map[string]entry
@@ -51,33 +91,41 @@ func readHistory(path string) (*history, error) {
 	return h, nil
 }
 
-func parseEntry(fields []string) (entry, error) {
-	if len(fields) != 3 {
-		return entry{}, errors.New("a line has a test, a time, a commit and a duration")
+func parseEntry(fields []string) (e entry, err error) {
+	if len(fields) != entryFields {
+		return entry{}, errors.New("a line has a test, its passes and failures, a duration, and its last pass and failure")
 	}
-	took, err := time.ParseDuration(fields[2])
-	if err != nil {
-		return entry{}, err
-	}
-	if fields[0] == never {
-		return entry{took: took}, nil
-	}
-	passed, err := time.Parse(time.RFC3339, fields[0])
-	return entry{passed: passed, commit: fields[1], took: took}, err
+
+	var errs [entryFields]error
+	e.passes, errs[0] = strconv.Atoi(fields[0])
+	e.failures, errs[1] = strconv.Atoi(fields[1])
+	e.took, errs[2] = time.ParseDuration(fields[2])
+	e.passed, errs[3] = parseMoment(fields[3])
+	e.failed, errs[4] = parseMoment(fields[4])
+	return e, errors.Join(errs[:]...)
 }
 
 func (h *history) find(t test) entry { return h.entries[t.String()] }
 
 func (h *history) save(t test, e entry) error {
 	h.entries[t.String()] = e
+	return h.write()
+}
+
+func (h *history) write() error {
 	text := []byte(historyHeader)
 	for _, name := range slices.Sorted(maps.Keys(h.entries)) {
 		e := h.entries[name]
-		passed, commit := never, never
-		if !e.passed.IsZero() {
-			passed, commit = e.passed.UTC().Format(time.RFC3339), e.commit
-		}
-		text = fmt.Appendf(text, "%s %s %s %s\n", name, passed, commit, e.took.Round(time.Second))
+		text = fmt.Appendf(text, "%s %d %d %s %s %s\n", name, e.passes, e.failures, e.took.Round(100*time.Millisecond), e.passed, e.failed)
 	}
 	return os.WriteFile(h.path, text, 0o644)
+}
+
+// writeFailures names each test that has ever failed. It stays in the list until its line is deleted, with the fix of the cause.
+func (h *history) writeFailures(out io.Writer) {
+	for _, name := range slices.Sorted(maps.Keys(h.entries)) {
+		if e := h.entries[name]; e.failures > 0 {
+			fmt.Fprintf(out, "%s has failed in %d of %d runs, last at %s\n", name, e.failures, e.passes+e.failures, e.failed)
+		}
+	}
 }

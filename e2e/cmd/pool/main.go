@@ -25,14 +25,21 @@ import (
 )
 
 type options struct {
-	pattern   string
-	size      int
-	timeout   time.Duration
-	timesFile string
-	rotate    time.Duration
-	history   string
-	promises  bool
-	record    string
+	pattern  string
+	size     int
+	timeout  time.Duration
+	rotate   time.Duration
+	promises bool
+	record   bool
+	isFull   bool
+}
+
+// historyPath returns the file with the results at the size of this run.
+func (o options) historyPath() string {
+	if o.isFull || o.rotate > 0 {
+		return "e2e/long/results.txt"
+	}
+	return "e2e/results.txt"
 }
 
 func main() {
@@ -40,11 +47,10 @@ func main() {
 	flag.StringVar(&o.pattern, "run", ".", "run the tests whose name matches")
 	flag.IntVar(&o.size, "size", 0, "tests at a time in the pool (default: two for each core, or one on a busy machine)")
 	flag.DurationVar(&o.timeout, "timeout", 10*time.Minute, "limit for each test")
-	flag.StringVar(&o.timesFile, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
 	flag.DurationVar(&o.rotate, "rotate", 0, "run the tests at full size for this long, those with the oldest pass first")
-	flag.StringVar(&o.history, "history", "e2e/long/passes.txt", "file with the last pass of each test, for -rotate and -record")
 	flag.BoolVar(&o.promises, "promises", false, "run the tests that "+promises.Page+" names for every change; each must pass")
-	flag.StringVar(&o.record, "record", "", "run nothing, and record the passes in this output of go test -v -long")
+	flag.BoolVar(&o.record, "record", false, "run nothing, and record the results in the named logs of go test -v or of this command")
+	flag.BoolVar(&o.isFull, "long", false, "with -record: the tests ran at their full size")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, flag.Args())
@@ -57,8 +63,8 @@ func main() {
 }
 
 func run(ctx context.Context, o options, suites []string) error {
-	if o.record != "" {
-		return recordLog(ctx, o)
+	if o.record {
+		return recordLogs(ctx, o, suites)
 	}
 	if len(suites) == 0 {
 		return errors.New("name the folders of the suites, such as ./e2e/suites/traffic/sites")
@@ -94,20 +100,25 @@ func run(ctx context.Context, o options, suites []string) error {
 	if len(tests) == 0 {
 		return fmt.Errorf("no test of the suites matches %q", o.pattern)
 	}
+	previous, err := readHistory(o.historyPath())
+	if err != nil {
+		return err
+	}
 	if o.rotate > 0 {
-		return rotate(ctx, tests, named, o)
+		return rotate(ctx, tests, named, previous, o)
 	}
 	built := time.Now()
 	r := &report{out: os.Stdout}
 	pooled := runAlone(ctx, tests, o, r)
 	aloneEnded := time.Now()
-	runPool(ctx, pooled, o, r)
+	runPool(ctx, pooled, previous, o, r)
 	fmt.Printf("built in %.0f s; %d tests alone in %.0f s; %d tests, %d at a time, in %.0f s\n", built.Sub(begun).Seconds(),
 		len(tests)-len(pooled), aloneEnded.Sub(built).Seconds(), len(pooled), o.size, time.Since(aloneEnded).Seconds())
-	return errors.Join(context.Cause(ctx), r.writeTimes(o.timesFile), r.summarize(), checkAllPassed(mustPass, r.results))
+	r.writeLongest()
+	return errors.Join(context.Cause(ctx), r.summarize(), checkAllPassed(mustPass, r.results))
 }
 
-func rotate(ctx context.Context, tests []test, named promised, o options) error {
+func rotate(ctx context.Context, tests []test, named promised, results *history, o options) error {
 	tests, err := selectLarger(tests)
 	if err != nil {
 		return err
@@ -115,15 +126,11 @@ func rotate(ctx context.Context, tests []test, named promised, o options) error 
 	if len(tests) == 0 {
 		return fmt.Errorf("the tests that match %q only repeat CI; make test-suites runs them", o.pattern)
 	}
-	passes, err := readHistory(o.history)
-	if err != nil {
-		return err
-	}
 	commit, err := findCommit(ctx)
 	if err != nil {
 		return err
 	}
-	r := rotation{limit: o.rotate, commit: commit, resultsPage: "e2e/FAULTS.md", promised: named, history: passes,
+	r := rotation{limit: o.rotate, commit: commit, resultsPage: "e2e/FAULTS.md", promised: named, history: results,
 		report: &report{out: os.Stdout}}
 	// A test that is cut short leaves its servers running.
 	defer lab.RemoveLeftovers()
@@ -193,9 +200,8 @@ func runAlone(ctx context.Context, tests []test, o options, r *report) (pooled [
 }
 
 // runPool begins with the longest tests, so that none runs alone at the end.
-func runPool(ctx context.Context, tests []test, o options, r *report) {
-	previous := readTimes(o.timesFile)
-	slices.SortStableFunc(tests, func(a, b test) int { return cmp.Compare(previous[b.String()], previous[a.String()]) })
+func runPool(ctx context.Context, tests []test, previous *history, o options, r *report) {
+	slices.SortStableFunc(tests, func(a, b test) int { return cmp.Compare(previous.find(b).took, previous.find(a).took) })
 	var pool errgroup.Group
 	pool.SetLimit(o.size)
 	for _, t := range tests {

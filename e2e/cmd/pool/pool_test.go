@@ -42,7 +42,7 @@ func TestOnlyAVerdictWithExitCodeZeroPasses(t *testing.T) {
 
 func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 	dir := t.TempDir()
-	notes, o := filepath.Join(dir, "notes"), options{size: 1, timeout: time.Minute, timesFile: filepath.Join(dir, "times")}
+	notes, o := filepath.Join(dir, "notes"), options{size: 1, timeout: time.Minute}
 	body := func(name string) string {
 		return "echo " + name + " >>" + notes + "; echo '--- PASS: " + name + " (0.00s)'"
 	}
@@ -52,12 +52,9 @@ func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 			body(name)
 	}
 	tests := []test{newTest(t, "Short", beside("Short")), newTest(t, "Long", beside("Long")), newTest(t, "Timed", body("Timed"))}
-	previous := &report{results: []result{{test: tests[0], wall: time.Second}, {test: tests[1], wall: 100 * time.Second}}}
-	if err := previous.writeTimes(o.timesFile); err != nil {
-		t.Fatal(err)
-	}
+	previous := &history{entries: map[string]entry{tests[0].String(): {took: time.Second}, tests[1].String(): {took: time.Minute}}}
 	r := &report{out: io.Discard}
-	runPool(t.Context(), runAlone(t.Context(), tests, o, r), o, r)
+	runPool(t.Context(), runAlone(t.Context(), tests, o, r), previous, o, r)
 	ran, err := os.ReadFile(notes)
 	if err != nil ||
 		!slices.Equal(strings.Fields(string(ran)), []string{"Timed", "Long", "Short"}) ||

@@ -1,28 +1,37 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
 
+// wholePackage stands for a failure that no test has reported, such as a panic or a leaked goroutine.
+const wholePackage = "TestMain"
+
 var (
 	// The verdict of a top-level test, or of one of its own subtests.
-	passLine    = regexp.MustCompile(`^(?:    )?--- PASS: (\w+)(/\S+)? \(([\d.]+s)\)$`)
-	packageLine = regexp.MustCompile(`^(?:ok  |FAIL)\tmeshnode/(\S+)\t`)
+	verdictLine = regexp.MustCompile(`^(    )?--- (PASS|FAIL): (\w+)(/\S+)? \(([\d.]+s)\)$`)
+	// The line after the tests names their folder: "meshnode/FOLDER" from go test, and "FOLDER:TEST" from the pool.
+	folderLine = regexp.MustCompile(`^(ok  |FAIL)\t(?:meshnode/)?([^\s:]+)(?::(\w+))?\s`)
 )
 
-// recordLog adds the passes in the output of go test -v -long to the history.
-func recordLog(ctx context.Context, o options) error {
-	output, err := os.ReadFile(o.record)
-	if err != nil {
-		return err
-	}
-	passes, err := readHistory(o.history)
+// outcome is how one top-level test of a log has ended.
+type outcome struct {
+	test
+	hasPassed bool
+	took      time.Duration
+}
+
+// recordLogs adds the results in the output of go test -v, or of the pool, to a history.
+func recordLogs(ctx context.Context, o options, logs []string) error {
+	results, err := readHistory(o.historyPath())
 	if err != nil {
 		return err
 	}
@@ -30,55 +39,89 @@ func recordLog(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	tests, times := parsePasses(string(output))
-	tests, err = selectLarger(tests)
+
+	outcomes, err := readOutcomes(logs, o.isFull)
 	if err != nil {
 		return err
 	}
-	for _, t := range tests {
-		err := passes.save(t, entry{passed: time.Now(), commit: commit, took: times[t]})
-		if err != nil {
-			return err
-		}
+	for _, found := range outcomes {
+		results.entries[found.String()] = results.find(found.test).with(found.hasPassed, found.took, moment{time.Now(), commit})
 	}
-	fmt.Printf("passes recorded in %s: %d\n", o.history, len(tests))
-	return nil
+
+	fmt.Printf("results recorded in %s: %d\n", results.path, len(outcomes))
+	results.writeFailures(os.Stdout)
+	return results.write()
 }
 
-// parsePasses returns the top-level tests that have passed, and their times. Only the line after the tests names their folder.
-func parsePasses(output string) ([]test, map[test]time.Duration) {
+// readOutcomes leaves out the tests of a run at full size that only repeat their usual size.
+func readOutcomes(logs []string, isFull bool) ([]outcome, error) {
+	var outcomes []outcome
+	for _, log := range logs {
+		output, err := os.ReadFile(log)
+		if err != nil {
+			return nil, err
+		}
+		outcomes = append(outcomes, parseOutcomes(string(output))...)
+	}
+	if !isFull {
+		return outcomes, nil
+	}
+
 	var tests []test
-	var names []string
-	times := make(map[test]time.Duration)
-	own, ofSubtests := make(map[string]time.Duration), make(map[string]time.Duration)
+	for _, found := range outcomes {
+		tests = append(tests, found.test)
+	}
+	larger, err := selectLarger(tests)
+	return slices.DeleteFunc(outcomes, func(found outcome) bool { return found.hasPassed && !slices.Contains(larger, found.test) }), err
+}
+
+func parseOutcomes(output string) []outcome {
+	var all, ofFolder []outcome
+	ofSubtests := make(map[string]time.Duration)
 	for line := range strings.SplitSeq(output, "\n") {
-		if match := passLine.FindStringSubmatch(line); match != nil {
-			name, subtest := match[1], match[2]
-			took, _ := time.ParseDuration(match[3]) // the pattern admits only seconds
+		if match := verdictLine.FindStringSubmatch(line); match != nil {
+			indent, verdict, name, subtest := match[1], match[2], match[3], match[4]
+			took, _ := time.ParseDuration(match[5]) // the pattern admits only seconds
 			if subtest != "" {
 				ofSubtests[name] += took
-			} else if !strings.HasPrefix(line, " ") {
-				names = append(names, name)
-				own[name] = took
+			} else if indent == "" {
+				ofFolder = append(ofFolder, outcome{test: test{name: name}, hasPassed: verdict == "PASS", took: took})
 			}
 		}
-		if match := packageLine.FindStringSubmatch(line); match != nil {
-			for _, name := range names {
-				t := test{suite: match[1], name: name}
-				tests = append(tests, t)
-				times[t] = max(own[name], ofSubtests[name]) // a test's own time leaves out its parallel subtests
-			}
-			names = nil
-			clear(ofSubtests)
+
+		match := folderLine.FindStringSubmatch(line)
+		if match == nil {
+			continue
 		}
+
+		if match[1] == "FAIL" {
+			ofFolder = withFailure(ofFolder, cmp.Or(match[3], wholePackage))
+		}
+		for _, found := range ofFolder {
+			found.suite = match[2]
+			found.took = max(found.took, ofSubtests[found.name]) // a test's own time leaves out its parallel subtests
+			all = append(all, found)
+		}
+		ofFolder = nil
+		clear(ofSubtests)
 	}
-	return tests, times
+	return all
+}
+
+// withFailure blames the named test for a failed process in which no test has failed.
+func withFailure(outcomes []outcome, name string) []outcome {
+	if slices.ContainsFunc(outcomes, func(found outcome) bool { return !found.hasPassed }) {
+		return outcomes
+	}
+
+	outcomes = slices.DeleteFunc(outcomes, func(found outcome) bool { return found.name == name })
+	return append(outcomes, outcome{test: test{name: name}})
 }
 
 func findCommit(ctx context.Context) (string, error) {
 	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
 	if err != nil {
-		return "", fmt.Errorf("a pass is recorded with its commit, so run this in a git clone: %w", err)
+		return "", fmt.Errorf("a result is recorded with its commit, so run this in a git clone: %w", err)
 	}
 	return strings.TrimSpace(string(commit)), nil
 }

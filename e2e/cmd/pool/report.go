@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -70,31 +68,14 @@ func (r *report) summarize() error {
 	return nil
 }
 
-const timeFormat = "%f s, CPU %f s: %s\n"
+// longestShown is how many tests writeLongest names.
+const longestShown = 20
 
-// writeTimes writes a line for each test, the longest first.
-func (r *report) writeTimes(path string) error {
+func (r *report) writeLongest() {
 	slices.SortFunc(r.results, func(a, b result) int { return cmp.Compare(b.wall, a.wall) })
-	var text []byte
-	for _, res := range r.results {
-		text = fmt.Appendf(text, strings.ReplaceAll(timeFormat, "%f", "%5.1f"), res.wall.Seconds(), res.cpu.Seconds(), res.test)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(path, text, 0o644)
-}
 
-// readTimes returns the seconds that each test took in the previous run.
-func readTimes(path string) map[string]float64 {
-	text, _ := os.ReadFile(path) // without the file, tests run in suite order
-	times := make(map[string]float64)
-	for line := range strings.Lines(string(text)) {
-		var wall, cpu float64
-		var name string
-		if _, err := fmt.Sscanf(line, timeFormat, &wall, &cpu, &name); err == nil {
-			times[name] = wall
-		}
+	fmt.Fprintln(r.out, "the longest tests:")
+	for _, res := range r.results[:min(len(r.results), longestShown)] {
+		fmt.Fprintf(r.out, "%5.1f s, CPU %5.1f s: %s\n", res.wall.Seconds(), res.cpu.Seconds(), res.test)
 	}
-	return times
 }

@@ -19,7 +19,7 @@ const longestTest = 90 * time.Minute
 // rotation runs tests at their full size, one by one, until its time is used up.
 type rotation struct {
 	limit       time.Duration
-	commit      string // what a pass is recorded for
+	commit      string // what a result is recorded for
 	resultsPage string // the page into which tests write their results
 	promised    promised
 	history     *history
@@ -34,7 +34,8 @@ func (r rotation) run(ctx context.Context, tests []test) error {
 	defer cancel()
 	queue := slices.Clone(tests)
 	slices.SortStableFunc(queue, func(a, b test) int {
-		return cmp.Or(cmp.Compare(r.rankPromise(a), r.rankPromise(b)), r.history.find(a).passed.Compare(r.history.find(b).passed))
+		return cmp.Or(cmp.Compare(r.rankPromise(a), r.rankPromise(b)),
+			r.history.find(a).passed.time.Compare(r.history.find(b).passed.time))
 	})
 	for _, t := range queue {
 		if limited.Err() != nil {
@@ -49,12 +50,13 @@ func (r rotation) run(ctx context.Context, tests []test) error {
 		}
 	}
 	writeSuiteResults(r.report.out, tests, r.report.verdicts())
+	r.history.writeFailures(r.report.out)
 	return errors.Join(context.Cause(ctx), r.report.summarize())
 }
 
 // rankPromise is lowest for the test of a promise that has passed nowhere, and next for one that has passed only at the size of CI.
 func (r rotation) rankPromise(t test) int {
-	hasPassed := !r.history.find(t).passed.IsZero()
+	hasPassed := r.history.find(t).passes > 0
 	switch {
 	case !hasPassed && slices.Contains(r.promised.fullSize, t.name):
 		return 0
@@ -72,16 +74,16 @@ func (r rotation) runTest(ctx context.Context, t test) error {
 	res := t.run(ctx, findTimeout(last))
 	timeIsUp := ctx.Err() != nil
 	switch {
-	case res.endedAs("PASS"):
-		last = entry{passed: time.Now(), commit: r.commit, took: res.wall}
+	case res.endedAs("SKIP"):
 		r.report.add(res)
-	case timeIsUp && !res.hasFailed():
+	case timeIsUp && !res.hasFailed() && !res.endedAs("PASS"):
 		// It was cut short, so its time is only known to be longer than this.
 		last.took = max(last.took, res.wall)
 		if len(results) > 0 { // the test has marked its rows as failed until its end
 			return errors.Join(os.WriteFile(r.resultsPage, results, 0o644), r.history.save(t, last))
 		}
 	default:
+		last = last.with(res.endedAs("PASS"), res.wall, moment{time.Now(), r.commit})
 		r.report.add(res)
 	}
 	return r.history.save(res.test, last)
@@ -89,7 +91,7 @@ func (r rotation) runTest(ctx context.Context, t test) error {
 
 // findTimeout makes a test that hangs fail, instead of using up the time of the others.
 func findTimeout(last entry) time.Duration {
-	if last.passed.IsZero() {
+	if last.passes == 0 {
 		return longestTest
 	}
 	return min(10*time.Minute+3*last.took, longestTest)

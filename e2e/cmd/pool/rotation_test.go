@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -74,8 +73,8 @@ func printVerdict(verdict, name string) string {
 func TestRotationBeginsWithTheOldestPass(t *testing.T) {
 	r := newRotationFixture(t)
 	old := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	r.add("Recent", printVerdict("PASS", "Recent"), entry{passed: old.AddDate(0, 1, 0), commit: "b"})
-	failing := r.add("Failing", printVerdict("FAIL", "Failing")+"; exit 1", entry{passed: old, commit: "a"})
+	r.add("Recent", printVerdict("PASS", "Recent"), entry{passes: 1, passed: moment{old.AddDate(0, 1, 0), "b"}})
+	failing := r.add("Failing", printVerdict("FAIL", "Failing")+"; exit 1", entry{passes: 1, passed: moment{old, "a"}})
 	r.add("TooLong", printVerdict("PASS", "TooLong"), entry{took: 2 * time.Hour})
 	skipped := r.add("Skipped", printVerdict("SKIP", "Skipped"), entry{})
 	fresh := r.add("New", printVerdict("PASS", "New"), entry{})
@@ -83,43 +82,27 @@ func TestRotationBeginsWithTheOldestPass(t *testing.T) {
 	if !slices.Equal(ran, []string{"Skipped", "New", "Failing", "Recent"}) || err == nil || !strings.Contains(output, "1 did not fit") {
 		t.Errorf("ran %v, %v:\n%s", ran, err, output)
 	}
-	if r.recorded.find(fresh).commit != "abc" || !r.recorded.find(failing).passed.Equal(old) || !r.recorded.find(skipped).passed.IsZero() {
-		t.Errorf("only a pass may be recorded as one: %v", r.recorded.entries)
+	if got := r.recorded.find(fresh); got.passes != 1 || got.passed.commit != "abc" {
+		t.Errorf("a pass is recorded as %v", got)
+	}
+	if got := r.recorded.find(failing); !got.passed.time.Equal(old) || got.failures != 1 || got.failed.commit != "abc" {
+		t.Errorf("a failure is recorded as %v", got)
+	}
+	if got := r.recorded.find(skipped); got != (entry{}) {
+		t.Errorf("a skip is recorded as %v", got)
 	}
 }
 
 func TestRotationBeginsWithPromisesThatHaveNeverPassed(t *testing.T) {
 	r := newRotationFixture(t)
 	r.promised = promised{eachChange: []string{"Short"}, fullSize: []string{"Shown", "Unshown"}}
-	r.add("Shown", printVerdict("PASS", "Shown"), entry{passed: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), commit: "a"})
+	r.add("Shown", printVerdict("PASS", "Shown"), entry{passes: 1, passed: moment{time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), "a"}})
 	for _, name := range []string{"Other", "Short", "Unshown"} {
 		r.add(name, printVerdict("PASS", name), entry{})
 	}
 	ran, output, err := r.run(time.Hour)
 	if !slices.Equal(ran, []string{"Unshown", "Short", "Other", "Shown"}) || err != nil {
 		t.Errorf("ran %v, %v:\n%s", ran, err, output)
-	}
-}
-
-func TestOnlyWholePassesOfALogCount(t *testing.T) {
-	tests, times := parsePasses(`--- PASS: TestSerial (3.00s)
-    --- PASS: TestSerial/a (1.00s)
---- FAIL: TestBroken (1.00s)
-    --- PASS: TestBroken/a (1.00s)
-    --- PASS: TestQuoted (1.00s)
---- SKIP: TestSkipped (0.00s)
-FAIL	meshnode/e2e/long/a	5.000s
---- PASS: TestParallel (0.00s)
-    --- PASS: TestParallel/a (2.00s)
-    --- PASS: TestParallel/b (2.50s)
-ok  	meshnode/e2e/a	2.500s
-`)
-	want := map[test]time.Duration{
-		{suite: "e2e/long/a", name: "TestSerial"}: 3 * time.Second,
-		{suite: "e2e/a", name: "TestParallel"}:    4500 * time.Millisecond,
-	}
-	if len(tests) != len(want) || !maps.Equal(times, want) {
-		t.Errorf("got %v with %v", tests, times)
 	}
 }
 
@@ -132,7 +115,7 @@ func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
 	last := r.recorded.find(endless)
 	if !slices.Equal(ran, []string{"Endless"}) ||
 		strings.Contains(output, "FAIL") ||
-		!last.passed.IsZero() ||
+		last.passes+last.failures > 0 ||
 		last.took < time.Second {
 		t.Errorf("ran %v, recorded %v:\n%s", ran, last, output)
 	}

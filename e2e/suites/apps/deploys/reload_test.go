@@ -72,7 +72,7 @@ func TestScaleAnswersWhoCameLast(t *testing.T) {
 
 // Keep-alive requests to a local worker cost no meshnode CPU: its processor time does not grow with the requests.
 func TestKeepAliveRequestsCostNothing(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]

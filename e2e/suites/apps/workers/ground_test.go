@@ -110,7 +110,7 @@ func startSteadyClient(t *testing.T, l *lab.Lab, url string) (stop func()) {
 // The app's user plants links and special files at every path option, to mislead the node, which runs as root. No file of root may be read,
 // written, created or moved, and no client of another app may stall.
 func TestAppsKeepToTheirOwnFiles(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	if os.Geteuid() != 0 {
 		t.Skip("only root can run apps as another user")

@@ -11,7 +11,7 @@ import (
 // The cable of a server is pulled while it serves what another passed on to it: the client hears of it when the 10 s are over
 // that a stall may last, and does not wait for an answer that cannot come. What others serve goes on.
 func TestPulledCable(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
 	join := l.Host(1).IP + ":7946"

@@ -9,7 +9,7 @@ import (
 
 // Idle connections that a server forwards to a peer delay its stop or leave by the app's drain timeout, and no longer.
 func TestServerStopsWithinTheDrainTime(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	const drain = 4 * time.Second // Node.js itself ends connections that are idle for 5 s
 	lab.NeedNode(t)
 	l := lab.New(t, 3)

@@ -160,7 +160,7 @@ func TestNginxBehind(t *testing.T) {
 
 // A limit holds for all servers each by itself, whatever a connection is for; who is over it is refused at once, and counted.
 func TestClientLimits(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()

@@ -21,7 +21,7 @@ import (
 
 // A server that is told to run no workers takes connections for every app and passes all of them on; verbs work at it as anywhere.
 func TestServerWithoutWorkers(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	join := l.Host(1).IP + ":7946"

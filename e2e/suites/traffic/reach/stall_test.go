@@ -349,14 +349,14 @@ func (r stallRig) checkLongCut(t *testing.T) {
 
 // With two servers, gossip has no third to ask about a silent one, and calls it failed at its earliest.
 func TestStallOfOneOfTwoServers(t *testing.T) {
-	suite.AloneIfTimed(t)
+	lab.Alone(t)
 	r := newStallRig(t, 2)
 	r.checkStalls(t)
 	t.Run("long cut", r.checkLongCut)
 }
 
 func TestStallOfOneOfThreeServers(t *testing.T) {
-	suite.AloneIfTimed(t)
+	lab.Alone(t)
 	r := newStallRig(t, 3)
 	r.checkStalls(t)
 	t.Run("door", r.checkDoorStall)

@@ -95,7 +95,7 @@ type idleClient struct {
 
 // Each client has its own app, whose worker is on the other server.
 func TestNoIdleClientHoldsUpADeployThatStopsFirst(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	s := newCluster(t, 2)
 	var all sync.WaitGroup
 	for i, c := range []idleClient{

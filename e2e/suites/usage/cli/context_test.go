@@ -16,7 +16,7 @@ import (
 // A machine outside the cluster deploys through a context, as the example CI job does. The context still works with one server down, and
 // gives a clear error with all of them down.
 func TestContextFromElsewhere(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()

@@ -16,7 +16,7 @@ import (
 
 // Doctor finds nothing in a healthy cluster, and then reports exactly the three faults that the test introduces.
 func TestDoctorFindsWhatIsWrong(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	l, nodes := newFirewallLab(t, 3)
 	nodes[1].Must("start", "-n", "web", "-i", "1", lab.App(t, "plain.js"))
 	suite.Ready(t, nodes[0], 3, 20*time.Second)
