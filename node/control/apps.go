@@ -169,7 +169,7 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 
 // prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.
 func (c *appController) prepareApp(ctx context.Context, app, old spec.App, checkedBundles map[string]bool) (spec.App, error) {
-	app = app.WithDefaults()
+	app = app.WithDefaults().WithEncodingOf(old)
 	if old.IsDatabase() &&
 		(app.Service != old.Service || !maps.Equal(app.Env, old.Env) || !slices.Equal(app.Listen, old.Listen) ||
 			!reflect.DeepEqual(app.Placement, old.Placement)) {

@@ -41,6 +41,13 @@ func (a *App) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	return nil
 }
 
+// WithEncodingOf drops the list that a client has sent, and keeps the bytes of the stored app if its fields are the same. Another version
+// might read a list with repeated entries differently, and find a preview's mark missing.
+func (a App) WithEncodingOf(stored App) App {
+	a.Process.AsRead = stored.Process.AsRead
+	return a
+}
+
 // hasSameSettings ignores the marks, and the order of lists.
 func (s Saved) hasSameSettings(other Saved) bool {
 	s.Marks = other.Marks

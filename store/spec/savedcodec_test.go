@@ -67,6 +67,14 @@ func TestEntriesKeepTheirBytesUntilTheyChange(t *testing.T) {
 	}
 }
 
+func TestListOfAClientIsNotStored(t *testing.T) {
+	sent := decodeApp(t, `["preview=","preview=preview.0123456789ab"]`)
+	equal(t, "a new app", encodeEntries(t, sent.WithEncodingOf(App{})), `["preview=preview.0123456789ab"]`)
+
+	stored := decodeApp(t, releasedEntries)
+	equal(t, "an unchanged app", encodeEntries(t, stored.WithSaved(stored.Saved).WithEncodingOf(stored)), releasedEntries)
+}
+
 func TestUnknownFieldOfAnAppIsRefusedOnRequest(t *testing.T) {
 	decoder := json.NewDecoder(strings.NewReader(`{"name":"shop","process":{"later":true}}`))
 	decoder.DisallowUnknownFields()

@@ -337,8 +337,17 @@ func (c Claim) checkNotMerged(p api.Project) error {
 	if local == nil || foreign == nil {
 		return nil
 	}
-	remedy := fmt.Sprintf("if they are one project: -project %s; otherwise save the files of %s with meshnode snapshot save, "+
-		"run meshnode delete %[2]s, and deploy each folder", api.ShellQuote(c.trimStage(p.Name)), api.ShellQuote(foreign.Name))
+
+	leaving := []string{api.ShellQuote(foreign.Name)}
+	for _, a := range p.Apps {
+		if a.Kind == api.KindStep { // it may have either side's secrets, and each deploy brings its own
+			leaving = append(leaving, api.ShellQuote(a.Name))
+		}
+	}
+
+	remedy := fmt.Sprintf("if they are one project: -project %s; otherwise keep their files and secrets with meshnode snapshot save, "+
+		"run meshnode delete -secrets %s, and deploy each folder with its own -project",
+		api.ShellQuote(c.trimStage(p.Name)), strings.Join(leaving, " "))
 	return api.Errorf(api.CodeConflict, remedy, "nothing was changed: the project %s has %s from %s, and %s from %s",
 		p.Name, local.Name, local.From, foreign.Name, foreign.From)
 }
