@@ -24,6 +24,7 @@ type oldCluster struct {
 	l           *lab.Lab
 	nodes       []*lab.Node
 	shop        *Shop
+	club        *Club
 	oldBinary   string
 	dir         string            // of the app files
 	token       string            // join token
@@ -36,7 +37,7 @@ var oldApps = []struct {
 	port, workers int
 }{{"several", 3000, 2}, {"single", 3100, 1}, {"typed", 3200, 2}, {"alone", 3300, 1}, {"any", 3400, 1}}
 
-const totalWorkers = 21 + ShopWorkers
+const totalWorkers = 21 + ShopWorkers + clubWorkers
 
 // start starts the servers and configures the cluster with the old CLI.
 func (c *oldCluster) start() {
@@ -64,7 +65,9 @@ func (c *oldCluster) start() {
 	}
 	c.token = token.Token
 	c.must(2, "operator", "create", "-ttl", "24h", "-out", filepath.Join(c.dir, "alice.pem"), "alice")
+	c.club = DeployClub(c.t, c.l, c.nodes, c.oldBinary)
 	c.shop = DeployShop(c.t, c.l, c.nodes, c.oldBinary)
+	c.club.AwaitCopy(c.oldBinary)
 	suite.Ready(c.t, c.nodes[0], totalWorkers, 30*time.Second)
 }
 
@@ -92,6 +95,7 @@ func (c *oldCluster) configuration(server int) string {
 	c.t.Helper()
 	var out strings.Builder
 	apps := slices.DeleteFunc(ShopApps(), func(app string) bool { return app == "report" }) // ExpectWhole gives it a release
+	apps = append(apps, "club", "club-pr-1")
 	for _, app := range oldApps {
 		apps = append(apps, app.name)
 	}
@@ -102,7 +106,8 @@ func (c *oldCluster) configuration(server int) string {
 		}
 		fmt.Fprintf(&out, "%s\n%s", described[0].App, c.must(server, "releases", app, "-json").Out)
 	}
-	for _, q := range [][]string{{"token", "list", "-json"}, {"operator", "list", "-json"}} {
+	for _, q := range [][]string{{"token", "list", "-json"}, {"operator", "list", "-json"}, {"host", "list", "-json"},
+		{"preview", "list", "-json", "-project", "club"}} {
 		out.WriteString(c.must(server, q[0], q[1:]...).Out)
 	}
 	return out.String() + c.settings(server)
@@ -137,7 +142,7 @@ func (c *oldCluster) startLoad(rate int) *lab.Load {
 }
 
 // UpgradeCluster upgrades a cluster of the given release server by server under load, checks that old and new servers work together, and
-// finally does a cold start and a restore. The upgrade must lose no request, and keep the workers, the configuration and the shop's data.
+// finally does a cold start and a restore. The upgrade must lose no request, and keep the workers, the configuration and the projects' data.
 func UpgradeCluster(t *testing.T, commit string) {
 	lab.NeedNode(t)
 	c := &oldCluster{t: t, oldBinary: lab.Release(t, commit), dir: t.TempDir()}
@@ -146,7 +151,7 @@ func UpgradeCluster(t *testing.T, commit string) {
 	key := c.l.Key
 	c.start()
 	before, configuration := suite.Pids(t, c.nodes[0]), c.configuration(0)
-	load, shopLoad := c.startLoad(100), c.shop.startLoad(30)
+	load, shopLoad, clubLoad := c.startLoad(100), c.shop.startLoad(30), c.club.startLoad(10)
 	for i, n := range c.nodes {
 		// Use the old CLI, which is the one installed before the upgrade.
 		if r := n.RunBy(c.oldBinary, "upgrade", fixture.Another(t, "meshnode-next")); r.Code != 0 {
@@ -156,7 +161,7 @@ func UpgradeCluster(t *testing.T, commit string) {
 		if now := c.configuration(i); now != configuration {
 			t.Errorf("after the upgrade of h%d: the configuration was\n%s\nand is\n%s", i+1, configuration, now)
 		}
-		c.shop.ExpectWhole()
+		c.expectWhole()
 		if i+1 < len(c.nodes) { // the last server is not upgraded yet
 			c.checkMixedCluster(i)
 		}
@@ -165,15 +170,26 @@ func UpgradeCluster(t *testing.T, commit string) {
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+100) })
 	suite.Lost(t, "upgrade of three servers of "+commit[:7], load)
 	suite.Lost(t, "its shop by HTTPS", shopLoad)
+	suite.Lost(t, "its club by an added host", clubLoad)
 	c.checkColdStart(configuration)
 	snapshot := filepath.Join(c.dir, "upgraded.snap")
 	c.shop.SaveSnapshot(lab.Binary(t), snapshot)
 	c.checkCredentials()
 	c.shop.ExpectRollback()
+	c.club.ExpectCopy()
 	for _, n := range c.nodes {
 		n.Kill()
 	}
-	RestoreShop(t, snapshot, key, c.shop.Certificate).ExpectWhole()
+	restored := RestoreShop(t, snapshot, key, c.shop.Certificate)
+	restored.ExpectWhole()
+	c.club.On(t, restored.Lab, restored.Nodes).ExpectWhole()
+}
+
+func (c *oldCluster) expectWhole() {
+	c.t.Helper()
+	c.shop.ExpectWhole()
+	c.club.ExpectWhole()
+	c.club.ExpectPreview()
 }
 
 // checkMixedCluster runs common commands on an upgraded server and on the last, still old one. It deletes the apps it creates.
@@ -201,6 +217,21 @@ func (c *oldCluster) checkMixedCluster(upgraded int) {
 	}
 	c.checkSite(upgraded)
 	c.checkDeploy(upgraded)
+	c.checkClub(upgraded)
+}
+
+// checkClub lets each version undo what the other has added to the club.
+func (c *oldCluster) checkClub(upgraded int) {
+	c.t.Helper()
+	c.nodes[upgraded].Must("host", "add", "club", "new.member.test")
+	c.club.awaitPage(traffic.Exchange{Host: "new.member.test", Path: "/roster"}, "200 ann")
+	c.must(2, "host", "remove", "club", "new.member.test")
+
+	c.club.ExpectPreviewSettings() // through h1, which is upgraded
+	c.must(2, "preview", "delete", "-project", "club", "pr-2")
+	for _, n := range c.nodes {
+		suite.Ready(c.t, n, totalWorkers, 20*time.Second)
+	}
 }
 
 // checkSite starts a site in the mixed cluster.
@@ -273,7 +304,7 @@ func (c *oldCluster) checkColdStart(configuration string) {
 			}
 		}
 	}
-	c.shop.ExpectWhole()
+	c.expectWhole()
 }
 
 // checkCredentials checks that the operator certificate and the join token issued by the old release still work.

@@ -2,5 +2,5 @@
 //
 // Concurrency: a cluster belongs to the test that made it.
 //
-// Read shop.go (a project with data), whole.go (its checks), then cluster.go (the upgrade).
+// Read shop.go (a project with data), whole.go (its checks), club.go (a second project), then cluster.go (the upgrade).
 package former

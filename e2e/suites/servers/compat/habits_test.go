@@ -124,11 +124,26 @@ deploy -json -settle 0 -i 1 -host shop.test -tls manual -shared uploads -secret-
 change -json shop -settle 0 -env GREETING=b
 rollback -json shop
 promote shop
-split shop
 exec shop -- touch uploads/photo
 exec shop -- false
 data list -json shop
 db list -json
+db url -json
+db backup -json
+host add -json shop www.customer.test
+host list -json shop
+hosts list shop www.customer.test
+host remove -json shop www.customer.test
+host add nosuch www.customer.test
+purge -json shop /pricing -tag products
+purge nosuch
+operator create -json -role previews -project shop -out DIR/ci.pem ci
+operator create -role hosts -out DIR/signup.pem signup
+preview set -json -public=false -keep 72h
+deploy -json -settle 0 -preview pr-1
+preview list -json
+preview delete -json pr-1
+preview delete pr-1
 routes -json shop
 events
 doctor
@@ -137,6 +152,10 @@ show shop
 ps
 snapshot save -json -shared DIR/shared.snapshot
 snapshot restore -json -yes DIR/shared.snapshot
+snapshot save -json -plain -partial DIR/plain.snapshot
+snapshot decrypt DIR/shared.snapshot
+data forget shop
+data move shop
 init -yaml
 serve -json -n files DIR/public 3300
 rm files
@@ -404,6 +423,7 @@ func TestFormerScripts(t *testing.T) {
 	}
 	n, dir := oneNode(t, lab.Binary(t))
 	now := flags(n, lab.Binary(t))
+	delete(old.Flags, "split") // the changelog says that it is gone
 	for _, verb := range slices.Sorted(maps.Keys(old.Flags)) {
 		if _, ok := now[verb]; !ok {
 			t.Errorf("there is no verb %s any more", verb)

@@ -20,6 +20,7 @@ type shopRecord struct {
 	Certificate string         `json:"certificate"`
 	Apps        map[string]any `json:"apps"`     // as describe shows their settings
 	Releases    map[string]any `json:"releases"` // by app
+	Club        *former.Club   `json:"club"`     // since 0.1.0
 }
 
 // mountDataDir runs a node whose data folder appears where it is on a server, because links in a release's folder name that path.
@@ -54,7 +55,7 @@ func describeShop(t *testing.T, n *lab.Node, program string) shopRecord {
 	return record
 }
 
-// recordShop keeps the shop of a release: a snapshot, and the data folders with their owners once all servers have ended.
+// recordShop keeps the shop and the club of a release: a snapshot, and the data folders with their owners once all servers have ended.
 func recordShop(t *testing.T, program, to string) {
 	t.Helper()
 	l, nodes := prepareServers(t)
@@ -63,12 +64,17 @@ func recordShop(t *testing.T, program, to string) {
 		n.Restart()
 	}
 	nodes[0].Voters(30*time.Second, 3, 3)
+	club := former.DeployClub(t, l, nodes, program)
 	shop := former.DeployShop(t, l, nodes, program)
+	club.AwaitCopy(program)
 	shop.ExpectWhole()
+	club.ExpectWhole()
+	club.ExpectPreview()
 	snapshot := filepath.Join(t.TempDir(), "shop.snap")
 	shop.SaveSnapshot(program, snapshot)
 	record := describeShop(t, nodes[0], program)
 	record.Key = l.Key
+	record.Club = club
 	record.Certificate = string(shop.Certificate)
 	writeJSON(t, filepath.Join(to, "shop.json"), record)
 	for _, n := range nodes {
@@ -87,7 +93,7 @@ func recordShop(t *testing.T, program, to string) {
 func forEachRecordedShop(t *testing.T, test func(t *testing.T, from string, record shopRecord)) {
 	t.Helper()
 	for _, commit := range fixture.Releases() {
-		if fixture.IsBefore(commit, fixture.OldestPeer) {
+		if fixture.IsBefore(commit, fixture.IsolationRelease) {
 			continue
 		}
 		t.Run(commit[:7], func(t *testing.T) {
@@ -109,13 +115,24 @@ func TestRecordedShopOpensFromCold(t *testing.T) {
 			n.Restart()
 		}
 		nodes[0].Voters(30*time.Second, 3, 3)
-		suite.Ready(t, nodes[0], former.ShopWorkers, time.Minute)
+		workers := former.ShopWorkers
+		if record.Club != nil {
+			workers += record.Club.CountWorkers()
+		}
+		suite.Ready(t, nodes[0], workers, time.Minute)
 		now := describeShop(t, nodes[0], lab.Binary(t))
 		expectKept(t, "apps", record.Apps, now.Apps)
 		expectKept(t, "releases", record.Releases, now.Releases)
 		shop := &former.Shop{T: t, Lab: l, Nodes: nodes, Certificate: []byte(record.Certificate)}
 		shop.ExpectWhole()
 		shop.ExpectRollback()
+		if record.Club != nil {
+			club := record.Club.On(t, l, nodes)
+			club.ExpectWhole()
+			club.ExpectPreview()
+			club.ExpectPreviewSettings()
+			club.ExpectCopy()
+		}
 	})
 }
 
@@ -134,6 +151,11 @@ func TestRecordedShopIsRestored(t *testing.T) {
 		}
 		expectKept(t, "apps", record.Apps, now.Apps)
 		shop.ExpectWhole()
+		if record.Club != nil {
+			club := record.Club.On(t, shop.Lab, shop.Nodes)
+			club.ExpectWhole()
+			club.ExpectPreviewSettings()
+		}
 	})
 }
 

@@ -74,11 +74,13 @@ apps:
     protocol: http
     tls: manual
     own_port: false
+    callers: [blog]
     sticky: cookie
     max_body: 10M
     access_log: true
     rate_limit: 100/m
     compress: true
+    cache: true
     maintenance_page: page.html
     response_timeout: 1m
     client_ca: clients.pem
