@@ -5,11 +5,12 @@ import (
 	"os"
 
 	"meshnode/node/cluster/join"
+	"meshnode/node/portable/api"
 )
 
 // greet tells the operator that the node runs, and how to add the next one.
 func (n *Node) greet() {
-	fmt.Fprintf(n.o.Out, "meshnode %s: node %s, peer port %s, data %s\n", n.o.Version, n.s.Node, n.joiner.Addr, n.dir.Dir)
+	fmt.Fprintf(n.o.Out, "meshnode %s: node %s, peer port %s, data %s\n", api.ShortVersion(n.o.Version), n.s.Node, n.joiner.Addr, n.dir.Dir)
 	switch {
 	case n.joiner.Founder:
 		fmt.Fprintln(n.o.Out, "founded a new cluster; start the next server with:")

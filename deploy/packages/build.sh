@@ -24,8 +24,9 @@ for target in $targets; do
   CGO_ENABLED=0 GOOS=${target%_*} GOARCH=${target#*_} ${GO:-go} build -trimpath -ldflags='-s -w' -buildvcs=true -o "$work/$target" ./cmd/meshnode
 done
 here=$work/linux_$(${GO:-go} env GOHOSTARCH)
-version=$("$here" version -json | sed -n 's/.*"version": "v\(.*\)".*/\1/p')
-VERSION=$(echo "$version" | sed 's/-/~/; s/-/./g') # for dpkg and rpm, to whom ~ comes before the release itself
+# dpkg and rpm get the commit's time too, so that a later build of the same number replaces an earlier one. npm ignores what follows a +.
+VERSION=$("$here" version -json | sed -n 's/.*"version": "\(.*\)".*/\1/p')
+version=${VERSION%%+*}
 export VERSION
 rm -f "$out"/*
 

@@ -47,7 +47,7 @@ func (t *target) waiting(ctx context.Context, c *console, client *api.Client) er
 	}
 	table := layout.NewTable("NODE", "ADDR", "VERSION", "SINCE", "ASKS")
 	for _, a := range list {
-		table.Row(a.Node, a.Addr, layout.OrDash(a.Version), utcTime(a.Since), a.Via)
+		table.Row(a.Node, a.Addr, layout.OrDash(api.ShortVersion(a.Version)), utcTime(a.Since), a.Via)
 	}
 	return c.printText(table.String())
 }

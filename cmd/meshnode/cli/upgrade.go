@@ -52,7 +52,7 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 	if err != nil {
 		return err
 	}
-	c.say("%s is able to run here, and takes over", begun.Version)
+	c.say("%s is able to run here, and takes over", api.ShortVersion(begun.Version))
 	out, err := upgraded(ctx, client)
 	if err != nil {
 		return err
@@ -62,12 +62,12 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 			return err
 		}
 	} else if out.Error == "" {
-		if err := c.print("the node runs %s from %s", out.Version, out.Path); err != nil {
+		if err := c.print("the node runs %s from %s", api.ShortVersion(out.Version), out.Path); err != nil {
 			return err
 		}
 	}
 	if out.Error != "" {
-		c.say("meshnode: %s did not take over: %s; the previous binary keeps running (%s)", path, out.Error, out.Version)
+		c.say("meshnode: %s did not take over: %s; the previous binary keeps running (%s)", path, out.Error, api.ShortVersion(out.Version))
 		return quiet{exitRefused}
 	}
 	return nil

@@ -3,8 +3,12 @@ package cli
 import (
 	"context"
 	"flag"
+	"fmt"
 	"runtime"
 	"runtime/debug"
+	"time"
+
+	"meshnode/node/portable/api"
 )
 
 func versionVerb() verb {
@@ -20,37 +24,45 @@ func versionVerb() verb {
 				}
 				said := map[string]string{"version": c.version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
 				more := ""
-				if r := revision(); r != "" {
+				if r := readBuildSettings()["vcs.revision"]; r != "" {
 					said["revision"], more = r, ", revision "+r
 				}
 				if asJSON {
 					return c.printJSON(said)
 				}
-				return c.print("meshnode %s (%s, %s/%s%s)", c.version, runtime.Version(), runtime.GOOS, runtime.GOARCH, more)
+				return c.print("meshnode %s (%s, %s/%s%s)", api.ShortVersion(c.version), runtime.Version(), runtime.GOOS, runtime.GOARCH, more)
 			}
 		},
 	}
 }
 
-// version returns the version the Go toolchain stamped into this binary from its tag or commit, or "dev".
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" || info.Main.Version == "(devel)" {
-		return "dev"
+// version returns what this binary reports as its version.
+func version() string { return formatVersion(readBuildSettings()) }
+
+// formatVersion adds the commit to the version's number, if the source was in a clone.
+func formatVersion(settings map[string]string) string {
+	committed, err := time.Parse(time.RFC3339, settings["vcs.time"])
+	if err != nil {
+		return api.Version
 	}
-	return info.Main.Version
+
+	text := fmt.Sprintf("%s+%s.%.12s", api.Version, committed.UTC().Format("20060102150405"), settings["vcs.revision"])
+	if settings["vcs.modified"] == "true" {
+		text += ".dirty"
+	}
+	return text
 }
 
-// revision returns the commit this binary was built from, or "" where the source was in no clone.
-func revision() string {
+// readBuildSettings returns what the Go toolchain has stamped into this binary.
+func readBuildSettings() map[string]string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return ""
+		return nil
 	}
+
+	settings := make(map[string]string)
 	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			return s.Value
-		}
+		settings[s.Key] = s.Value
 	}
-	return ""
+	return settings
 }

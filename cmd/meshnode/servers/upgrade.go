@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/Masterminds/semver/v3"
 
@@ -103,7 +104,7 @@ func checkNoNewCritical(before, current api.Status) error {
 
 func (c *Cluster) reportOtherVersions(status api.Status) (err error) {
 	for _, m := range status.Members {
-		outdated := fmt.Errorf("%s still runs %s; name its login: meshnode server upgrade root@%[1]s", m.Node, m.Version)
+		outdated := fmt.Errorf("%s still runs %s; name its login: meshnode server upgrade root@%[1]s", m.Node, api.ShortVersion(m.Version))
 		switch {
 		case m.Version == c.opts.Version || m.Status == "left":
 		case m.Temporary:
@@ -116,9 +117,25 @@ func (c *Cluster) reportOtherVersions(status api.Status) (err error) {
 }
 
 func (c *Cluster) checkNotNewer(s *server) error {
-	serverVer, serverErr := semver.NewVersion(s.memberStatus().Version)
-	if clientVer, err := semver.NewVersion(c.opts.Version); err == nil && serverErr == nil && serverVer.GreaterThan(clientVer) {
-		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", s.memberStatus().Version)
+	version := s.memberStatus().Version
+	if isNewer(version, c.opts.Version) {
+		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", api.ShortVersion(version))
 	}
 	return nil
+}
+
+// isNewer orders two builds of one number by the time of their commits. It is false if the order is unknown.
+func isNewer(version, other string) bool {
+	a, errA := semver.NewVersion(version)
+	b, errB := semver.NewVersion(other)
+	if errA != nil || errB != nil {
+		return false
+	}
+	if !a.Equal(b) {
+		return a.GreaterThan(b)
+	}
+
+	timeA, _, hasTimeA := strings.Cut(a.Metadata(), ".")
+	timeB, _, hasTimeB := strings.Cut(b.Metadata(), ".")
+	return hasTimeA && hasTimeB && timeA > timeB
 }

@@ -84,7 +84,7 @@ func checkVersions(a, b api.Hello) error {
 	}
 	return api.Errorf(api.CodeInvalid, "use the same version of meshnode on all servers",
 		"%s (%s) speaks version %d of the peer protocol, %s (%s) speaks version %d",
-		a.Node, a.Version, a.Protocol, b.Node, b.Version, b.Protocol)
+		a.Node, api.ShortVersion(a.Version), a.Protocol, b.Node, api.ShortVersion(b.Version), b.Protocol)
 }
 
 // oldAddressTimeout must expire before the sender's own hello request times out after helloLimit.

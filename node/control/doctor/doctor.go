@@ -196,12 +196,12 @@ func adviseOnReboots(status api.Status) (advice []api.Warning) {
 func checkSameVersion(byVersion map[string][]string) api.Check {
 	if len(byVersion) < 2 {
 		for version := range byVersion {
-			return passed("release", "", "all servers run version "+version)
+			return passed("release", "", "all servers run version "+api.ShortVersion(version))
 		}
 	}
 	var parts []string
 	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
-		parts = append(parts, fmt.Sprintf("%s on %s", version, strings.Join(byVersion[version], ", ")))
+		parts = append(parts, fmt.Sprintf("%s on %s", api.ShortVersion(version), strings.Join(byVersion[version], ", ")))
 	}
 	return failed("release", "", "the servers run different versions: "+strings.Join(parts, "; "),
 		"upgrade the older ones with: meshnode upgrade <binary>; what they cannot read is refused until then")

@@ -26,5 +26,5 @@
 // session.go, sessionclient.go and frames.go (processes with their streams), tasks.go (exec and builds),
 // client.go, admit.go, keys.go, operators.go, certificates.go, releases.go, rescue.go,
 // outdated.go (servers that are too old), routes.go, jobs.go, explain.go and order.go (one subject each), limit.go (bound on connections),
-// format.go, metrics.go.
+// format.go, version.go, metrics.go.
 package api

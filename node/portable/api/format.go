@@ -1,9 +1,6 @@
 package api
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
 // ShellQuote quotes a name for use in a shell command shown to users, if necessary. zsh would expand an unquoted leading "=".
 func ShellQuote(name string) string {
@@ -21,8 +18,3 @@ func isShellSafe(b byte) bool {
 		(b >= '0' && b <= '9') ||
 		strings.IndexByte("._-/:@%+,=", b) >= 0
 }
-
-var pseudoVersion = regexp.MustCompile(`^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}`)
-
-// ShortVersion shortens a Go pseudo-version to its commit hash. Tagged versions are returned unchanged.
-func ShortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1") }

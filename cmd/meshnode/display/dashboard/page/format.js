@@ -30,7 +30,10 @@ const rank = (severity) => Object.keys(shapes).indexOf(severity);
 const severityOf = (event) => event.severity || (event.kind === 'resolved' ? 'good' : 'note');
 
 // As api.ShortVersion.
-const shortVersion = (version) => version.replace(/^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}/, '$1');
+const shortVersion = (version) => version
+  .replace(/^v0\.0\.0-\d{14}-b16fbeccb6f6/, '0.1.0')
+  .replace(/^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}/, '$1')
+  .replace(/\+\d{14}\.([0-9a-f]{8})[0-9a-f]{4}/, '+$1');
 const uncoloured = (text) => text.replace(/\x1b\[[0-9;]*m/g, '');
 
 // shellQuote makes a name one word of a command, for sh, bash, zsh and fish.
