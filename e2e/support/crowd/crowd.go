@@ -152,8 +152,7 @@ func (cl *client) receiveMessages(ctx context.Context, socket *Socket) {
 	for ; err == nil; payload, err = socket.Receive() {
 		cl.recordAnswer(payload)
 	}
-	hasCloseFrame := errors.Is(err, CloseError{CodeRestart}) // from a server of 837473bd
-	isPolite := hasCloseFrame || errors.Is(err, io.EOF)
+	isPolite := errors.Is(err, io.EOF)
 	c.mu.Lock()
 	cl.socket = nil
 	if ctx.Err() == nil {
@@ -161,13 +160,8 @@ func (cl *client) receiveMessages(ctx context.Context, socket *Socket) {
 		c.disconnects = append(c.disconnects, disconnect{time.Now(), cl.index, isPolite})
 	}
 	c.mu.Unlock()
-	c.wg.Go(func() {
-		defer stopWatching()
-		defer socket.Close()
-		if hasCloseFrame {
-			_ = socket.AnswerClose() // the client is already on its way back
-		}
-	})
+	stopWatching()
+	socket.Close()
 }
 
 func (cl *client) recordAnswer(payload []byte) {

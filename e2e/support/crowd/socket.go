@@ -14,9 +14,6 @@ import (
 // Host is the name of the site.
 const Host = "shop.test"
 
-// CodeRestart is the close code Service Restart.
-const CodeRestart = 1012
-
 // A client's frames are masked. A mask of zeros leaves the payload as it is.
 const (
 	messageFrame = "\x81\x81\x00\x00\x00\x00x"
@@ -79,16 +76,6 @@ func (s *Socket) Receive() ([]byte, error) {
 		return nil, CloseError{int(binary.BigEndian.Uint16(code[:]))}
 	}
 	return payload, nil
-}
-
-// AnswerClose replies to a close frame, and waits until the server has closed the connection (RFC 6455, 7.1.1).
-func (s *Socket) AnswerClose() error {
-	_, err := io.WriteString(s.conn, closeFrame)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, s.reader)
-	return err
 }
 
 // Close ends the connection without a close frame.

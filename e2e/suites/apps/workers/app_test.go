@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
-	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
 	"meshnode/e2e/support/traffic"
 )
@@ -108,21 +107,12 @@ func seesForwardedClient(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	})
 }
 
-// The setting forward=plain is accepted and has no effect. A server of the last release tries plain text first, and falls back to TLS.
+// The setting forward=plain is accepted and has no effect.
 func TestPlainForwards(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
-	var nodes []*lab.Node
-	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t)} {
-		n := l.Host(i+1).Prepare("-join", l.Host(1).IP+":7946")
-		n.Program = program
-		n.Restart()
-		nodes = append(nodes, n)
-	}
-	for _, n := range nodes {
-		n.Voters(30*time.Second, 2, 1)
-	}
+	nodes := l.Cluster()
 	nodes[1].Must("set", "forward=plain")
 	for i, host := range nodes {
 		entry := nodes[1-i]

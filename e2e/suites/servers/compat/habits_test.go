@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"debug/buildinfo"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -438,6 +439,9 @@ func TestFormerScripts(t *testing.T) {
 		if was.Fields[".warnings[]"] != "" {
 			awaitWarning(t, n)
 		}
+		if was.Args[0] == "version" && !isBuiltInClone(t, lab.Binary(t)) {
+			delete(was.Fields, ".revision") // as the manual says
+		}
 		is, r := do(t, n, lab.Binary(t), dir, was.Args)
 		for _, change := range changes(was, is) {
 			t.Errorf("%s: %s\n%s%s", strings.Join(was.Args, " "), change, r.Out, r.Err)
@@ -449,6 +453,15 @@ func TestFormerScripts(t *testing.T) {
 			t.Errorf("there is no metric %s any more", m)
 		}
 	}
+}
+
+func isBuiltInClone(t *testing.T, program string) bool {
+	t.Helper()
+	info, err := buildinfo.ReadFile(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Contains(info.String(), "vcs.revision=")
 }
 
 // awaitWarning waits until the warning about the app broken stays. Before its third crash, there is none while its worker starts.

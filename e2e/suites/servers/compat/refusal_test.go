@@ -11,8 +11,8 @@ import (
 	"meshnode/e2e/support/suite"
 )
 
-// remedy names the version to which a refusal sends the user. The commit alone could also be part of a binary's own version.
-const remedy = "to 837473bd"
+// remedy names the version to which a refusal sends the user.
+const remedy = "to 0.1.0"
 
 // servingNode is a cluster of one server with an app, which a refusal must leave as it is.
 type servingNode struct {
@@ -86,7 +86,7 @@ func expectRefusal(t *testing.T, r lab.Result) {
 func TestTooOldServerIsRefused(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	old, current := lab.Release(t, fixture.DatabasesRelease), lab.Binary(t)
+	old, current := lab.Release(t, fixture.IsolationRelease), lab.Binary(t)
 	run := func(name, program string, try func(t *testing.T, s servingNode)) {
 		t.Run(name, func(t *testing.T) {
 			s := startServing(t, program)

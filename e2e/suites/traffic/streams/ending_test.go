@@ -15,7 +15,6 @@ import (
 	"meshnode/balancer/web/http2/wstest"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/crowd"
-	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
 )
 
@@ -151,29 +150,6 @@ func TestDrainTimeoutKeepsStreamsThatLong(t *testing.T) {
 	early, all := c.Measure(begun, begun.Add(drainTime)), c.Measure(begun, time.Now())
 	if early.Reconnects > 0 || all.Abrupt > 0 || all.Reconnects != 1 {
 		t.Errorf("within the drain time: %s; in all: %s", early, all)
-	}
-}
-
-// An old server passes the end on.
-func TestStreamsThroughAnOldServer(t *testing.T) {
-	lab.Beside(t)
-	lab.NeedNode(t)
-	s := &site{Lab: lab.New(t, 2)}
-	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t)} {
-		n := s.Host(i+1).Prepare("-join", s.Host(1).IP+":7946")
-		n.Program = program
-		n.Restart()
-		s.nodes = append(s.nodes, n)
-	}
-	s.nodes[1].Voters(patience, 2, 1)
-	s.startApp(t, 2, "-i", "2", "-on-node", "h2")
-	c := s.startCrowd(t, crowd.Options{Clients: 20, Every: 300 * time.Millisecond})
-	oldPIDs, begun := suite.Pids(t, s.nodes[1]), time.Now()
-	s.nodes[1].Must("reload", "shop")
-	awaitClients(t, c, func(w lab.Answer) bool { return !oldPIDs[w.PID] })
-	got := c.Measure(begun, time.Now())
-	if got.Abrupt > 0 || got.MostReconnects != 1 {
-		t.Error(got)
 	}
 }
 
