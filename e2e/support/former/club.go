@@ -16,8 +16,8 @@ import (
 	"meshnode/e2e/support/traffic"
 )
 
-// Club is a second project, with what a user can lose since 0.1.0: an added host, a preview, the settings of previews, certificates that
-// are limited to the project, and a file that only an hourly copy has. Recordings hold these values, so its checks must go on accepting them.
+// Club is a second project, with what a user can lose since 0.1.0: an added host, a preview, the settings of previews, limited
+// certificates, and a file that only an hourly copy has. Recordings hold these values, so its checks must go on accepting them.
 type Club struct {
 	Certificates    map[string]string `json:"certificates"` // in PEM, by role
 	PreviewPassword string            `json:"preview_password"`
@@ -54,7 +54,7 @@ func DeployClub(t *testing.T, l *lab.Lab, nodes []*lab.Node, program string) *Cl
 	c := Club{Certificates: map[string]string{}, Expires: time.Now().Add(clubLifetime)}.On(t, l, nodes)
 
 	c.must(program, "deploy", "-settle", "0", "-secret-env", "API_KEY=live-47114711", c.writeProject("production"))
-	c.must(program, "exec", "club", "--", "sh", "-c", "printf ann >uploads/roster && printf agreed >uploads/minutes")
+	c.must(program, "exec", "club", "--", "sh", "-c", "printf agreed >uploads/minutes && printf ann >uploads/roster")
 	c.must(program, "host", "add", "club", addedHost)
 
 	for _, role := range []string{"previews", "hosts"} {

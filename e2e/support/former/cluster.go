@@ -49,6 +49,7 @@ func (c *oldCluster) start() {
 		c.nodes = append(c.nodes, n)
 	}
 	c.nodes[0].Voters(30*time.Second, 3, 3)
+	c.club = DeployClub(c.t, c.l, c.nodes, c.oldBinary) // first, because its copy comes only at a full minute
 	app := lab.App(c.t, "release.js")
 	file := c.writeAppFile("ecosystem.config.js", fmt.Sprintf(`module.exports = { apps: [
   { name: 'several', script: %q, args: '3000', instances: 2, exec_mode: 'cluster', env: { GREETING: 'hello' }, secret_env: { PASSWORD: 'sesame' } },
@@ -65,7 +66,6 @@ func (c *oldCluster) start() {
 	}
 	c.token = token.Token
 	c.must(2, "operator", "create", "-ttl", "24h", "-out", filepath.Join(c.dir, "alice.pem"), "alice")
-	c.club = DeployClub(c.t, c.l, c.nodes, c.oldBinary)
 	c.shop = DeployShop(c.t, c.l, c.nodes, c.oldBinary)
 	c.club.AwaitCopy(c.oldBinary)
 	suite.Ready(c.t, c.nodes[0], totalWorkers, 30*time.Second)
