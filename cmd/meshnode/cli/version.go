@@ -30,7 +30,8 @@ func versionVerb() verb {
 				if asJSON {
 					return c.printJSON(said)
 				}
-				return c.print("meshnode %s (%s, %s/%s%s)", api.ShortVersion(c.version), runtime.Version(), runtime.GOOS, runtime.GOARCH, more)
+				return c.print("meshnode %s (%s, %s/%s%s)", api.ShortVersion(c.version), runtime.Version(), runtime.GOOS,
+					runtime.GOARCH, more)
 			}
 		},
 	}

@@ -142,7 +142,7 @@ func (c *oldCluster) startLoad(rate int) *lab.Load {
 }
 
 // UpgradeCluster upgrades a cluster of the given release server by server under load, checks that old and new servers work together, and
-// finally does a cold start and a restore. The upgrade must lose no request, and keep the workers, the configuration and the projects' data.
+// finally does a cold start and a restore. The upgrade must lose no request, and keep the workers, the configuration and all data.
 func UpgradeCluster(t *testing.T, commit string) {
 	lab.NeedNode(t)
 	c := &oldCluster{t: t, oldBinary: lab.Release(t, commit), dir: t.TempDir()}
