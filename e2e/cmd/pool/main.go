@@ -152,7 +152,8 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 		}
 		for _, build := range []func(string) (string, error){
 			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram,
-			release(fixture.LastRelease()), release(fixture.DatabasesRelease), release(fixture.ProjectsRelease),
+			release(fixture.LastRelease()), release(fixture.IsolationRelease),
+			release(fixture.DatabasesRelease), release(fixture.ProjectsRelease),
 		} {
 			if _, err := build("."); err != nil && !errors.Is(err, binaries.ErrNoHistory) {
 				return err
