@@ -294,7 +294,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 		Files:     files.Data,
 		Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
-			CanCertify: certs.CanCertify, Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
+			CanCertify: certs.CanCertify, Challenge: n.certs.Challenge, VerifyClientCert: certs.VerifyClientCert},
+		Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,6 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 	}
 	n.life.closers = nil
-	n.plane.MarkPeerPortClosed()
 	n.dir.Close()
 	if err := n.o.Keeper.Yielded(); err != nil {
 		return fmt.Errorf("hand over to the new binary: %w", err)

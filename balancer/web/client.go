@@ -16,19 +16,19 @@ import (
 
 // Incoming is an accepted connection from a client, or from a peer that forwards requests.
 type Incoming struct {
-	Side       relay.Side // Side is the socket, with its TLS Layer if any.
-	Client     netip.AddrPort
-	Local      netip.AddrPort // Local is the address the client connected to, if a front proxy reported it.
-	App        string         // App is set for connections to an app's own port; if empty, the route table decides.
-	Peer       string         // Peer is the forwarding node; empty for a direct client.
-	Secure     bool           // Secure is set for TLS connections.
-	ServerName string         // ServerName is the host from the TLS handshake (SNI).
-	// VerifyCert reports whether the client's certificate is signed by one of the authorities, and returns it in RFC 9440 format.
-	VerifyCert  func(authorities string) (cert string, ok bool)
-	OnClose     func() // OnClose is called once, when the connection is closed.
-	OnFirstLoop bool   // OnFirstLoop is set if the caller runs on the relay's first event loop.
+	Side        relay.Side // Side is the socket, with its TLS Layer if any.
+	Client      netip.AddrPort
+	Local       netip.AddrPort // Local is the address the client connected to, if a front proxy reported it.
+	App         string         // App is set for connections to an app's own port; if empty, the route table decides.
+	Peer        string         // Peer is the forwarding node; empty for a direct client.
+	Secure      bool           // Secure is set for TLS connections.
+	ServerName  string         // ServerName is the host from the TLS handshake (SNI).
+	ClientCerts [][]byte       // ClientCerts is the chain that the client has shown, in DER.
+	OnClose     func()         // OnClose is called once, when the connection is closed.
+	OnFirstLoop bool           // OnFirstLoop is set if the caller runs on the relay's first event loop.
 
 	ownSite *Site // set for the engine's own requests
+	isHTTP2 bool  // the request has reached a predecessor by HTTP/2
 }
 
 const (

@@ -82,7 +82,7 @@ func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err
 }
 
 // retryAfterDial sends a request elsewhere whose dial has failed, unless it should wait for the worker that has its session. In an upgrade
-// the peer port is closed for a moment, to other servers and to the old process. A peer that is not followed gives no other sign of that.
+// the peer port is closed for a moment. A peer that is not followed gives no other sign of that.
 func (x *exchange) retryAfterDial(done balancer.DoneInfo, err error) {
 	if !x.hasOwnWorker() || nonblock.IsLocalShortage(err) || done.Now.Sub(x.attempt.ArrivedAt) >= stickyTimeout {
 		x.retryRequest(done, true)

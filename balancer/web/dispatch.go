@@ -28,6 +28,7 @@ type dispatchState struct {
 	timer        *time.Timer // polls the balancer while queued
 	tries        int
 	needsNewConn bool // a pooled connection turned out to be dead
+	isPassed     bool // the successor decides where it goes
 	isFinal      bool // it was refused, and no other server can serve it
 }
 
@@ -39,7 +40,7 @@ func (x *exchange) hasOwnWorker() bool {
 
 // pickTarget asks the balancer for a target. A forwarded request that its peer cannot take back goes even to a busy worker (Ungated).
 func (x *exchange) pickTarget() balancer.Step {
-	now, fromPeer := time.Now(), x.client.conn.Peer != ""
+	now, fromPeer := time.Now(), x.client.conn.Peer != "" && !x.client.isPredecessor() // a predecessor can try no other server
 	if x.attempt.ArrivedAt.IsZero() {
 		x.attempt.ArrivedAt, x.attempt.Deadline, x.attempt.Forwarded =
 			now.Add(-x.info.queue.waited), now.Add(balancer.ReadyTimeout), fromPeer
@@ -74,6 +75,10 @@ func (x *exchange) dispatch() {
 	if x.info.sources.tryFiles && !x.attempt.ArrivedAt.IsZero() && x.recheckAssets() {
 		return
 	}
+	if x.client.shard.engine.isHandedOver() {
+		x.passToSuccessor()
+		return
+	}
 	untried, step := len(x.attempt.Tried) == 0, x.pickTarget()
 	x.claim, x.claimed, x.queued = step.Claim, step.Err == nil, step.ShouldWait()
 	waitsForItsSide := x.queued && errors.Is(step.Err, balancer.ErrFull)
@@ -87,7 +92,7 @@ func (x *exchange) dispatch() {
 	}
 	x.rec.noWorker = x.rec.noWorker ||
 		(untried && !x.attempt.Forwarded && errors.Is(step.Err, balancer.ErrNoTarget))
-	x.isFinal = step.IsFinal
+	x.isFinal = step.IsFinal || x.client.isPredecessor()
 	switch full := errors.Is(step.Err, balancer.ErrFull); {
 	case x.queued:
 		x.scheduleDispatch(time.Until(step.Until))
@@ -146,10 +151,6 @@ func (x *exchange) connectToTarget() {
 	s, t := x.client.shard, target{app: x.site.App, Target: x.claim.Target}
 	if t.Kind == balancer.KindWorker {
 		t.port = x.info.port
-	}
-	// In an upgrade, skip even idle connections and go through the new meshnode process, which could otherwise stop a worker mid-request.
-	if t.Kind == balancer.KindWorker && s.engine.handedOver.Load() {
-		t = target{app: t.app, Target: balancer.Target{Kind: balancer.KindPeer, ID: s.engine.opts.Node}}
 	}
 	if t.Kind == balancer.KindPeer {
 		x.page.end() // the page will not come to this server's store
@@ -210,7 +211,7 @@ func (x *exchange) retryRequest(done balancer.DoneInfo, elsewhere bool) {
 	x.releaseClaim(done)
 	x.client.shard.engine.stats.retried.Add(1)
 	switch x.tries++; {
-	case x.tries < maxTries:
+	case x.tries < maxTries, x.client.shard.engine.isHandedOver() && !x.isPassed:
 		x.dispatch()
 	case elsewhere &&
 		x.client.isStream() &&
@@ -218,8 +219,6 @@ func (x *exchange) retryRequest(done balancer.DoneInfo, elsewhere bool) {
 		time.Now().Before(x.attempt.Deadline):
 		// A few HTTP/2 page loads can overflow a worker's listen backlog without overloading it.
 		x.dispatch()
-	case elsewhere && x.client.shard.engine.handedOver.Load() && time.Now().Before(x.attempt.Deadline):
-		x.dispatch() // the successor of this process has not opened the peer port yet
 	case x.rec.sentAt == 0 && x.info.port != 0:
 		x.fail(&http1.StatusError{Status: 502, Reason: "no worker listens on port " + strconv.Itoa(x.info.port)})
 	case x.rec.sentAt == 0 && x.rec.noWorker: // workers that crash on startup appear briefly

@@ -20,4 +20,5 @@
 //   - response.go, compress.go, localreply.go, upgrade.go: the response
 //   - causes.go, routecount.go, accesslog.go: statistics and logging
 //   - session.go, grpc.go: HTTP/2 with clients and with workers
+//   - handover.go: requests that reach a process which an upgrade has replaced
 package web

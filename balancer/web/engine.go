@@ -70,6 +70,8 @@ type Options struct {
 	WrapsSessions func(app string) bool
 	// TLSPort, if set, returns the port that serves host over TLS, or 0 if there is none yet.
 	TLSPort func(host string) int
+	// VerifyCert reports whether a client's chain leads to one of the authorities, and returns its certificate in RFC 9440 format.
+	VerifyCert func(chain [][]byte, authorities string) (cert string, ok bool)
 	// MaxStreams limits the HTTP/2 streams of all clients, each of which may need a descriptor; 0 = no limit.
 	MaxStreams int
 	// Unrouted, if set, counts requests that are refused before they are matched to a site.
@@ -83,9 +85,9 @@ type Options struct {
 }
 
 type drainState struct {
-	draining   atomic.Bool // close client connections after their next response
-	closeIdle  atomic.Bool // also close idle client connections
-	handedOver atomic.Bool // a successor process has taken over the workers
+	draining  atomic.Bool              // close client connections after their next response
+	closeIdle atomic.Bool              // also close idle client connections
+	successor atomic.Pointer[DialFunc] // set by HandOver
 }
 
 // Engine is the HTTP reverse proxy. It spreads client connections over the relay's event loops.
@@ -197,13 +199,6 @@ func (e *Engine) Retire(app, worker string) {
 	}
 }
 
-// HandOver closes each client connection after its next response. Until then, requests go to the process that replaces this one in an
-// upgrade, which is dialed like a peer.
-func (e *Engine) HandOver() {
-	e.handedOver.Store(true)
-	e.draining.Store(true)
-}
-
 // peerNoticeDelay is how long peers may take to learn of a shutdown. Until then, any of their streams may have a request in flight.
 const peerNoticeDelay = time.Second
 
@@ -220,13 +215,6 @@ func (e *Engine) Drain() {
 				}
 			})
 		})
-	}
-}
-
-// CloseIdleClients closes the connections of clients that are between two requests.
-func (e *Engine) CloseIdleClients() {
-	for _, s := range e.shards {
-		s.loop.Run(func() { s.forEachClient(func(c *client) { c.closeIfIdle() }) })
 	}
 }
 

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,7 @@ type site struct {
 	peers   map[string]*site
 	coming  bool
 	arrival atomic.Pointer[Incoming] // template for the next connections
+	former  atomic.Pointer[Engine]   // gets the next connections in place of e
 	secrets atomic.Pointer[[][]byte]
 	crashed func() bool // reports whether the workers have crashed
 	backend *site       // the peer that runs the workers; nil = they run here
@@ -113,7 +115,7 @@ func (s *site) serveConn(c net.Conn, peer string) {
 	a.Side, a.Client, a.Peer, a.OnClose = relay.Side{FD: dupFD(s.t, c)}, c.RemoteAddr().(*net.TCPAddr).AddrPort(), peer, func() {
 		s.open.Add(-1)
 	}
-	s.e.Serve(a)
+	cmp.Or(s.former.Load(), s.e).Serve(a)
 }
 
 func dupFD(t testing.TB, c net.Conn) (fd int) {

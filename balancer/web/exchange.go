@@ -100,12 +100,7 @@ func (c *client) serveRequest(r *http1.Request, b []byte) (more bool) {
 		}
 	}
 	x.info.hashedKey = bytes.Clone(rt.hashedKey)
-	if x.info.rules == nil {
-		x.rawReq = r.Append(x.rawReq[:0], c.shouldDropHeader, func(b []byte) []byte { return c.appendForwarded(b, &rt.origin) })
-	} else {
-		x.info.port = x.info.rules.Port
-		x.rawReq = c.appendRequest(x.rawReq[:0], r, &rt)
-	}
+	x.serializeRequest(r, &rt)
 	data, rest, refusal := x.reframeRequest(b)
 	if refusal != nil {
 		x.fail(refusal)
@@ -127,6 +122,19 @@ func (c *client) serveRequest(r *http1.Request, b []byte) (more bool) {
 		x.serveFileOrDispatch(rt.file, r.Path)
 	}
 	return c.exch != x || !x.req.done || len(x.stored) > 0
+}
+
+// serializeRequest writes the headers that the target gets.
+func (x *exchange) serializeRequest(r *http1.Request, rt *routeResult) {
+	switch c := x.client; {
+	case rt.isUnchecked:
+		x.rawReq = r.Append(x.rawReq[:0], isInternalHeader, x.appendVisitor)
+	case x.info.rules == nil:
+		x.rawReq = r.Append(x.rawReq[:0], c.shouldDropHeader, func(b []byte) []byte { return c.appendForwarded(b, &rt.origin) })
+	default:
+		x.info.port = x.info.rules.Port
+		x.rawReq = c.appendRequest(x.rawReq[:0], r, rt)
+	}
 }
 
 // reframeRequest prepares part of the request body for forwarding and enforces the site's size limit.
@@ -325,7 +333,7 @@ func (x *exchange) checkTimeouts(now time.Duration) {
 	}
 	x.progress.meter.measure(x.req.sent+x.resp.sent, now)
 	// gRPC calls may be idle indefinitely, so the body timeouts do not apply to them.
-	mayIdle := x.hasGRPCWorkers() && (x.client.isStream() || x.client.conn.Peer != "")
+	mayIdle := x.hasGRPCWorkers() && (x.client.speaksHTTP2() || x.client.conn.Peer != "")
 	switch {
 	case x.events != nil && !x.tendEvents():
 	case x.state == stateTunnel:

@@ -14,7 +14,8 @@ import (
 
 // An upgrade and a stop each send a warning GOAWAY before the one that names the client's last stream.
 func TestUpgradeAndStopSendGoAwayTwice(t *testing.T) {
-	for name, end := range map[string]func(*Engine){"upgrade": (*Engine).HandOver, "stop": (*Engine).Drain} {
+	handOver := func(e *Engine) { e.HandOver(nil) } // no request comes
+	for name, end := range map[string]func(*Engine){"upgrade": handOver, "stop": (*Engine).Drain} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, "a")
 			c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)

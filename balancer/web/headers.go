@@ -25,6 +25,7 @@ const (
 	headerHold       = "Meshnode-Hold"     // how much longer a distant peer keeps the request before it returns it
 	headerReceipt    = "Meshnode-Receipt"  // in a 1xx response: the target has started on the request
 	headerCache      = "Meshnode-Cache"    // in a worker's response: the node may store it
+	headerVisitor    = "Meshnode-Visitor"  // the client's connection to a predecessor, which has applied no rules
 	headerFor        = "X-Forwarded-For"
 	headerProto      = "X-Forwarded-Proto" // http or https
 	headerHost       = "X-Forwarded-Host"
@@ -114,7 +115,7 @@ func (c *client) appendForwarded(b []byte, from *origin) []byte {
 // viaHeader returns the Via line for the request's protocol version (RFC 9110, 7.6.3).
 func (c *client) viaHeader(r *http1.Request) string {
 	switch {
-	case c.isStream():
+	case c.speaksHTTP2():
 		return "\r\nVia: 2 meshnode\r\n"
 	case r.Minor == 0:
 		return "\r\nVia: 1.0 meshnode\r\n"

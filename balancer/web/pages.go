@@ -38,7 +38,7 @@ func (p *pageState) end() {
 // usedPages returns nil if the store has no part in the request. A process that has handed over hears of no purge.
 func (x *exchange) usedPages() *cache.Pages {
 	pages := x.site.derived.pages
-	if !pages.IsUsed() || x.info.port != 0 || x.client.shard.engine.handedOver.Load() {
+	if !pages.IsUsed() || x.info.port != 0 || x.client.shard.engine.isHandedOver() {
 		return nil
 	}
 	return pages

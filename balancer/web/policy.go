@@ -127,8 +127,8 @@ type certCheck struct {
 func (c *client) hasValidCert(authorities string) bool {
 	if c.certCheck.authorities != authorities {
 		c.certCheck = certCheck{authorities: authorities}
-		if c.conn.VerifyCert != nil {
-			if cert, ok := c.conn.VerifyCert(authorities); ok {
+		if len(c.conn.ClientCerts) > 0 {
+			if cert, ok := c.shard.engine.opts.VerifyCert(c.conn.ClientCerts, authorities); ok {
 				c.certCheck.cert = cert
 			}
 		}

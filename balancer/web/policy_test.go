@@ -270,20 +270,20 @@ func testClientCertificates(t *testing.T, at topology) {
 	s := at.siteWith(t, Policy{ClientCAs: "staff"})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["Client-Cert"]) })
 	var checks atomic.Int64
-	ann := func(to string) (string, bool) {
+	s.e.opts.VerifyCert = func(chain [][]byte, to string) (string, bool) {
 		checks.Add(1)
-		return ":YW5u:", to == "staff"
+		return ":YW5u:", string(chain[0]) == "ann" && to == "staff"
 	}
-	noCert := func(string) (string, bool) { return "", false }
+	ann := [][]byte{[]byte("ann")}
 	for _, c := range []struct {
 		name    string
 		arrival Incoming
 		want    int
 	}{
 		{"plain text", Incoming{}, 403},
-		{"another host", Incoming{Secure: true, ServerName: "other.test", VerifyCert: ann}, 421},
-		{"no certificate", Incoming{Secure: true, ServerName: "shop.test", VerifyCert: noCert}, 403},
-		{"good", Incoming{Secure: true, ServerName: "shop.test", VerifyCert: ann}, 200},
+		{"another host", Incoming{Secure: true, ServerName: "other.test", ClientCerts: ann}, 421},
+		{"no certificate", Incoming{Secure: true, ServerName: "shop.test"}, 403},
+		{"good", Incoming{Secure: true, ServerName: "shop.test", ClientCerts: ann}, 200},
 	} {
 		s.arrival.Store(&c.arrival)
 		resp, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\nClient-Cert: :forged:\r\n"+shopEnd))

@@ -46,7 +46,7 @@ func parseHold(value []byte) time.Duration {
 
 // appendQueueInfo adds headerQueue if the balancer allows the peer to return the request when its workers are busy (Gated).
 func (x *exchange) appendQueueInfo(b []byte) []byte {
-	if !x.claim.Gated || x.claim.Target.Kind != balancer.KindPeer { // during an upgrade, requests for workers also use a peer stream
+	if !x.claim.Gated {
 		return b
 	}
 	b = strconv.AppendInt(append(b, "\r\n"+headerQueue+": "...), time.Since(x.attempt.ArrivedAt).Microseconds(), 10)

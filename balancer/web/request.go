@@ -57,7 +57,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	}
 	grpc := x.hasGRPCWorkers()
 	x.info.trailers = r.AcceptsTrailers ||
-		(grpc && (fromPeer || c.isStream())) // not every gRPC client sends TE
+		(grpc && (fromPeer || c.speaksHTTP2())) // not every gRPC client sends TE
 	if rt.site.Cookie {
 		x.info.sticky = c.stickinessOf(r, rt)
 	}
@@ -85,7 +85,9 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 		r.Headers = slices.DeleteFunc(r.Headers, func(f http1.Header) bool { return http1.Is(f.Name, "accept-encoding") })
 	}
 	x.subject.SetHost(r.Host)
-	x.info.session.unwrapRequest(r, fromPeer)
+	if !rt.isUnchecked {
+		x.info.session.unwrapRequest(r, fromPeer)
+	}
 	x.info.subscribes = subscribes(r)
 	x.info.isStream = x.opensStream(r)
 	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores

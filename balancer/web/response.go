@@ -93,7 +93,7 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 	}
 	// Many HTTP/1.1 clients mistake 103 Early Hints for the final response, and browsers use them only with HTTP/2 (RFC 8297, 3).
 	if x.info.minor == 0 ||
-		(resp.Status == 103 && !x.client.isStream() && x.client.conn.Peer == "") {
+		(resp.Status == 103 && !x.client.speaksHTTP2() && x.client.conn.Peer == "") {
 		return true
 	}
 	if x.client.sock.Write(resp.Append(x.client.shard.writeBuf[:0], x.info.minor, false, noExtraHeaders)) != nil {

@@ -20,6 +20,8 @@ type routeResult struct {
 	path      []byte   // normalized
 	port      int      // worker port; 0 for the main port
 	sources   sources
+	// isUnchecked is set if the successor gets the request as the client has sent it.
+	isUnchecked bool
 	storeLookup
 	origin
 }
@@ -43,12 +45,21 @@ type sources struct {
 }
 
 func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.StatusError) {
-	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
+	if c.isPredecessor() {
+		if refusal = c.adoptVisitor(r); refusal != nil {
+			return rt, refusal
+		}
+	}
+	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.speaksHTTP2()}
 	if site := c.conn.ownSite; site != nil {
 		rt.site, rt.sources.noFiles = site, site.Files == nil // also at a peer
 		if site.Files != nil {
 			rt.file = site.Files.Lookup(r.Path)
 		}
+		return rt, nil
+	}
+	if c.shard.engine.isHandedOver() {
+		c.routeToSuccessor(r, &rt)
 		return rt, nil
 	}
 	if refusal = c.findSite(r, &rt); refusal != nil || rt.reply != nil {
@@ -107,11 +118,8 @@ func (c *client) findFile(r *http1.Request, rt *routeResult) {
 func (c *client) findSite(r *http1.Request, rt *routeResult) *http1.StatusError {
 	t := c.shard.engine.table.Load()
 	if c.conn.Peer != "" {
-		rt.client, _ = netip.ParseAddrPort(string(getHeader(&r.Message, headerClient)))
+		rt.readPeerHeaders(r)
 		rt.site = t.App(string(getHeader(&r.Message, headerSite)))
-		if port := getHeader(&r.Message, headerWorkerPort); port != nil { // Atoi would allocate an error for a missing header
-			rt.port, _ = strconv.Atoi(string(port))
-		}
 		rt.sources.noFiles = rt.site != nil && rt.site.Files != nil && getHeader(&r.Message, headerNoFiles) != nil
 		if !rt.client.IsValid() {
 			return refuseNoneFree()
@@ -141,6 +149,13 @@ func (c *client) findSite(r *http1.Request, rt *routeResult) *http1.StatusError 
 		return &http1.StatusError{Status: 404, Reason: textUnknownPath}
 	}
 	return nil
+}
+
+func (rt *routeResult) readPeerHeaders(r *http1.Request) {
+	rt.client, _ = netip.ParseAddrPort(string(getHeader(&r.Message, headerClient)))
+	if port := getHeader(&r.Message, headerWorkerPort); port != nil { // Atoi would allocate an error for a missing header
+		rt.port, _ = strconv.Atoi(string(port))
+	}
 }
 
 // isChallenge reports whether a raw path is an ACME challenge with a base64url token (RFC 8555, 8.3).
@@ -250,7 +265,7 @@ func (s *shard) httpsOrigin(r *http1.Request) string {
 // a new connection, which a front router may send to the right server (RFC 9113, 9.1.1).
 func (c *client) refuseUnknownHost(host []byte) *http1.StatusError {
 	refusal := &http1.StatusError{Status: 404, Reason: "no site of this name is served here"}
-	if name := c.conn.ServerName; c.isStream() && name != "" && name != string(normalizeHost(make([]byte, 0, 256), host)) {
+	if name := c.conn.ServerName; c.speaksHTTP2() && name != "" && name != string(normalizeHost(make([]byte, 0, 256), host)) {
 		refusal.Status = 421
 	}
 	return refusal

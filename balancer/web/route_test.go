@@ -11,12 +11,12 @@ import (
 
 func TestRouteAppliesTheSettingsOfASite(t *testing.T) {
 	const tls = "https://shop.test:8443"
-	verifyCert := func(authorities string) (string, bool) { return "cert", authorities == "ours" }
+	chain := [][]byte{[]byte("cert")}
 	full := func(netip.Addr) func() { return nil }
 	usedUp := NewRateLimit(1, time.Hour)
 	client := netip.MustParseAddrPort("127.0.0.1:1")
 	usedUp.Take(client.Addr(), time.Now())
-	secure := Incoming{Secure: true, ServerName: "shop.test", VerifyCert: verifyCert}
+	secure := Incoming{Secure: true, ServerName: "shop.test", ClientCerts: chain}
 	for name, c := range map[string]struct {
 		site            Site
 		from            Incoming
@@ -35,7 +35,7 @@ func TestRouteAppliesTheSettingsOfASite(t *testing.T) {
 		"certificate":       {Site{Policy: Policy{ClientCAs: "ours"}}, secure, "GET", "", "servedcert"},
 		"other authority":   {Site{Policy: Policy{ClientCAs: "theirs"}}, secure, "GET", "", "client_certificate"},
 		"without TLS":       {Site{Policy: Policy{ClientCAs: "ours"}}, Incoming{}, "GET", "", "301 " + tls + "/"},
-		"other name": {Site{Policy: Policy{ClientCAs: "ours"}}, Incoming{Secure: true, VerifyCert: verifyCert}, "GET", "",
+		"other name": {Site{Policy: Policy{ClientCAs: "ours"}}, Incoming{Secure: true, ClientCerts: chain}, "GET", "",
 			"wrong_connection"},
 		"workers with TLS": {Site{Policy: Policy{Protocol: TLS}}, secure, "GET", "", "wrong_connection"},
 		"last hop":         {Site{}, Incoming{}, "OPTIONS", "Max-Forwards: 0\r\n", "200 "},
@@ -43,6 +43,9 @@ func TestRouteAppliesTheSettingsOfASite(t *testing.T) {
 	} {
 		s := canaryShard()
 		s.engine.opts.TLSPort = func(string) int { return 8443 }
+		s.engine.opts.VerifyCert = func(chain [][]byte, authorities string) (string, bool) {
+			return string(chain[0]), authorities == "ours"
+		}
 		c.site.App, c.from.Client = "shop", client
 		s.engine.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &c.site}}))
 		r := requestWith(t, c.headers)

@@ -51,6 +51,9 @@ func (c *client) startSession(received []byte) {
 
 func (c *client) isStream() bool { return c.tcp == nil }
 
+// speaksHTTP2 is also true for a stream that a predecessor has passed on.
+func (c *client) speaksHTTP2() bool { return c.isStream() || c.conn.isHTTP2 }
+
 func (c *client) connOwner() *client {
 	if c.isStream() {
 		return c.session.owner

@@ -112,8 +112,12 @@ func TestSites(t *testing.T) {
 // site returns the server that clients connect to. Its methods start workers in the right place.
 func (at topology) site(t *testing.T, routes ...Route) *site {
 	t.Helper()
-	if at == local {
+	switch at {
+	case local:
 		return newSite(t, "a", routes...)
+	case upgraded, upgradedPeer:
+		return at.upgradedSite(t, routes)
+	case remote:
 	}
 	copies := slices.Clone(routes)
 	for i, r := range copies {

@@ -59,7 +59,7 @@ func (x *exchange) watchEvents(resp *http1.Response) {
 	if resp.Status != 200 ||
 		x.resp.in == http1.FixedLength ||
 		x.resp.done ||
-		!x.claimed ||
+		!(x.claimed || x.isPassed) ||
 		!bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte(eventStreamType)) {
 		return
 	}

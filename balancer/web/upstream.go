@@ -101,6 +101,9 @@ func (x *exchange) isUnanswered() bool {
 // and would kill one worker after another. Losing a peer allows two, because the request is rarely the cause and several peers stop in
 // quick succession in an upgrade.
 func (x *exchange) mayReplay(up *upstream) bool {
+	if x.isPassed { // the successor has repeated it as often as it may
+		return false
+	}
 	info, limit := &x.info, 1
 	if up.target.Kind == balancer.KindPeer {
 		limit = 2
@@ -124,7 +127,7 @@ func (x *exchange) sendOn(up *upstream) {
 	x.claim.Taken()
 	x.resp.lastRead = x.client.shard.now()
 	x.rec.sentAt = x.resp.lastRead
-	if x.state = stateSent; up.target.Kind == balancer.KindPeer && !x.req.done {
+	if x.state = stateSent; up.target.Kind == balancer.KindPeer && !x.req.done && !x.isPassed {
 		x.state = stateBodyHeld
 	}
 	// Receipts are 1xx responses that tell a forwarding peer that its request has a worker.

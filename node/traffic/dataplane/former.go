@@ -11,7 +11,8 @@ import (
 	"meshnode/node/traffic/dataplane/carried"
 )
 
-// closeFormerIdle follows a change of which the previous processes know nothing.
+// closeFormerIdle follows a change of which the previous processes know nothing. One of version 0.1.0 would still route the next request of
+// an idle client by itself, so it has to close those. Later versions pass the request on, and ignore this order.
 func (p *Plane) closeFormerIdle() { carried.Tell(p.folder, order{Kind: closeIdle}) }
 
 // Marks are the workers that a successor may not take for drained.

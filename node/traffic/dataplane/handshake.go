@@ -29,6 +29,8 @@ type TLS struct {
 	HasCertificate func(host string) bool
 	// CanCertify reports whether the cluster's certificate authority issues certificates for such a name.
 	CanCertify func(c *spec.Cluster, host string) bool
+	// VerifyClientCert is web.Options.VerifyCert.
+	VerifyClientCert func(chain [][]byte, caPEM string) (cert string, ok bool)
 	// Challenge returns the response to a certificate authority's HTTP challenge.
 	Challenge func(host, path string) (response string, ok bool)
 }
@@ -44,7 +46,7 @@ const (
 
 type tlsConn interface {
 	ServerName() string
-	VerifyClientCert(caPEM string) (cert string, ok bool)
+	ClientCerts() [][]byte
 }
 
 // handshakeGroup limits and tracks the TLS handshakes in progress.
@@ -140,7 +142,7 @@ func (h *httpProxy) handshakeAndServe(ctx context.Context, accepted tcp.HTTPClie
 	}
 	incoming := web.Incoming{Client: client, Local: accepted.Local, Secure: true, OnClose: release}
 	if t, ok := c.(tlsConn); ok {
-		incoming.ServerName, incoming.VerifyCert = t.ServerName(), t.VerifyClientCert
+		incoming.ServerName, incoming.ClientCerts = t.ServerName(), t.ClientCerts()
 	}
 	if incoming.Side, err = relay.SideOf(c); err != nil {
 		c.Close()

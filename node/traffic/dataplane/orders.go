@@ -32,7 +32,7 @@ const (
 	resetPeer     orderKind = "reset_peer"     // all connections to and from it, except for Spare
 	resetOutbound orderKind = "reset_outbound" // the connections that lead to Peer
 	resetSessions orderKind = "reset_sessions" // those of App that lead to Peer
-	closeIdle     orderKind = "close_idle"     // clients, whose next request would meet outdated rules
+	closeIdle     orderKind = "close_idle"     // see closeFormerIdle
 )
 
 type reply struct {
@@ -73,8 +73,6 @@ func (p *Plane) carryOut(o order) (r reply) {
 		engine.ResetPeer(o.Peer)
 	case resetSessions:
 		p.Proxy.CutPeer(o.Peer, func(tag relay.Tag) bool { return tag == relay.Tag{App: o.App, Outbound: true} })
-	case closeIdle:
-		engine.CloseIdleClients()
 	}
 	return r
 }

@@ -53,17 +53,16 @@ type httpProxy struct {
 	tls      TLS
 	appBind  string
 
-	plane      *Plane
-	routes     *routes
-	engine     *web.Engine
-	loops      redirectLoops
-	files      *files.Server
-	store      *cache.Store
-	perRequest atomic.Pointer[map[string]bool] // by app: whether its own ports are balanced per request
-	handshakes handshakeGroup
-	sites      siteState
-	// peerPortClosed is closed once this process has released the peer port. Until then, dialing this server would loop back.
-	peerPortClosed chan struct{}
+	plane        *Plane
+	routes       *routes
+	engine       *web.Engine
+	loops        redirectLoops
+	files        *files.Server
+	store        *cache.Store
+	perRequest   atomic.Pointer[map[string]bool] // by app: whether its own ports are balanced per request
+	handshakes   handshakeGroup
+	sites        siteState
+	predecessors predecessorSocket
 	// peerStreams counts the open request streams from peers, which neither the TCP proxy's nor the engine's statistics fully cover.
 	peerStreams atomic.Int64
 
@@ -91,7 +90,6 @@ func (h *httpProxy) startEngine(p *Plane, opts Options, pages *pageStores, relay
 	h.plane = p
 	h.routes = p.routes
 	h.ports = make(map[string]sitePort)
-	h.peerPortClosed = make(chan struct{})
 	h.handshakes.init()
 	h.sites.passthrough.Store(&map[string]string{}) // an upgrade may come before the first configuration
 	h.files, h.store = files.New(), pages.store
@@ -112,6 +110,7 @@ func (h *httpProxy) startEngine(p *Plane, opts Options, pages *pageStores, relay
 		WrapsSessions: p.wrapsSessions,
 		IsHashed:      func(path string) bool { return h.deployed.Assets.IsHashed(path) },
 		Challenge:     h.tls.Challenge,
+		VerifyCert:    h.tls.VerifyClientCert,
 		Logger:        p.log,
 		MaxStreams:    tcp.RelayLimit()})
 }
@@ -195,13 +194,17 @@ func (h *httpProxy) Serve(c tcp.HTTPClient) {
 
 // ServePeer serves a stream of requests forwarded by another node.
 func (h *httpProxy) ServePeer(stream net.Conn) {
+	h.serveStream(stream, cmp.Or(peerport.NameOf(stream), "a peer"))
+}
+
+func (h *httpProxy) serveStream(stream net.Conn, peer string) {
 	side, err := relay.SideOf(stream)
 	if err != nil {
 		stream.Close()
 		return
 	}
 	h.peerStreams.Add(1)
-	h.engine.Serve(web.Incoming{Side: side, Peer: cmp.Or(peerport.NameOf(stream), "a peer"), OnClose: func() { h.peerStreams.Add(-1) }})
+	h.engine.Serve(web.Incoming{Side: side, Peer: peer, OnClose: func() { h.peerStreams.Add(-1) }})
 }
 
 // upstreamDialer implements web.Dialer: it opens the HTTP engine's connections to workers and peers.
@@ -269,13 +272,6 @@ func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedic
 }
 
 func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, error) {
-	if node == d.cluster.Node {
-		select {
-		case <-d.peerPortClosed:
-		case <-ctx.Done():
-			return relay.Side{}, ctx.Err()
-		}
-	}
 	stream, err := d.plane.dialForward(ctx, node)
 	if err != nil {
 		d.Proxy.NoteDialError(err)
@@ -332,6 +328,7 @@ func executablePath() string {
 // Close shuts down the TCP and HTTP proxies.
 func (p *Plane) Close() error {
 	p.requests.handshakes.cancelAndWait()
+	p.requests.predecessors.close()
 	p.requests.engine.Close()
 	defer p.requests.files.Close()
 	defer p.requests.closeLogsAndPages()
@@ -351,8 +348,6 @@ func (p *Plane) HandOver() {
 		p.requests.handshakes.awaitClassified()
 	}
 	p.Proxy.LetGo()
-	p.requests.engine.HandOver()
+	p.requests.predecessors.close() // or this process would dial itself
+	p.requests.engine.HandOver(p.dialSuccessor)
 }
-
-// MarkPeerPortClosed lets requests be forwarded to the new process. Call it after HandOver, once the peer port is closed.
-func (p *Plane) MarkPeerPortClosed() { close(p.requests.peerPortClosed) }

@@ -92,6 +92,9 @@ func (h *httpProxy) rebuildRoutes() {
 	h.Proxy.InitGate("", sharedGate(c)) // after an upgrade, clients may arrive before watchApps has run
 	h.syncSitePort(c, keyHTTP, spec.SettingHTTPPort, needHTTP)
 	h.syncSitePort(c, keyHTTPS, spec.SettingHTTPSPort, needHTTPS)
+	if c.ID != "" {
+		h.acceptPredecessors()
+	}
 }
 
 // rankForHost orders apps that share a host, such as a renamed app and its predecessor. The lowest rank gets the requests: 0 is running; 1

@@ -4,9 +4,10 @@
 // a file, the mark, for each affected worker until the connections close or it exits. A worker with a locked mark does not count as
 // drained. After several upgrades, a worker may have one mark per process.
 //
-// The old process hears nothing of the cluster, so it decides nothing. It takes the new one's orders on a socket.
+// The old process hears nothing of the cluster, so it decides nothing. It takes the new one's orders on a socket, and passes it
+// requests on another.
 //
-// Read carried.go, then orders.go.
+// Read carried.go, then orders.go and requests.go.
 //
 // Concurrency: all functions may be called from any goroutine of any process.
 //

@@ -26,11 +26,18 @@ func socketPath(folder string) string {
 
 // Listen opens the socket on which this process takes the orders of its successors.
 func Listen(folder string) (net.Listener, error) {
-	path := socketPath(folder)
-	_ = os.Remove(path) // of a killed process with the same number; Listen reports one that is still in the way
-	l, err := net.Listen("unix", path)
+	l, err := listenPrivate(socketPath(folder))
 	if err != nil {
 		return nil, fmt.Errorf("listen for a successor's orders: %w", err)
+	}
+	return l, nil
+}
+
+func listenPrivate(path string) (net.Listener, error) {
+	_ = os.Remove(path) // of a killed process; Listen reports one that is still in the way
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
 	}
 	err = os.Chmod(path, 0o600)
 	if err != nil {
@@ -41,6 +48,18 @@ func Listen(folder string) (net.Listener, error) {
 
 // Serve carries out orders, one after the other, until l is closed.
 func Serve[Order, Reply any](l net.Listener, carryOut func(Order) Reply) {
+	acceptAll(l, func(conn net.Conn) {
+		_ = conn.SetDeadline(time.Now().Add(orderTimeout))
+		var order Order
+		if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&order) == nil {
+			_ = json.NewEncoder(conn).Encode(carryOut(order)) //nolint:errchkjson // Tell has not waited for it
+		}
+		conn.Close()
+	})
+}
+
+// acceptAll returns when l is closed.
+func acceptAll(l net.Listener, handle func(net.Conn)) {
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -50,12 +69,7 @@ func Serve[Order, Reply any](l net.Listener, carryOut func(Order) Reply) {
 			time.Sleep(orderTimeout / 10)
 			continue
 		}
-		_ = conn.SetDeadline(time.Now().Add(orderTimeout))
-		var order Order
-		if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&order) == nil {
-			_ = json.NewEncoder(conn).Encode(carryOut(order)) //nolint:errchkjson // Tell has not waited for it
-		}
-		conn.Close()
+		handle(conn)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"slices"
 
 	"meshnode/store/spec"
 )
@@ -53,10 +54,18 @@ func (t *Terminator) newClientAuthConfig(pool *x509.CertPool) *tls.Config {
 		GetCertificate: t.getCertificate, ClientAuth: tls.RequestClientCert, ClientCAs: pool, SessionTicketsDisabled: true}
 }
 
-// VerifyClientCert reports whether the client's certificate chains to a CA in caPEM, and returns it as an RFC 9440 header for workers.
-func (c *Conn) VerifyClientCert(caPEM string) (header string, ok bool) {
-	chain := c.ConnectionState().PeerCertificates
-	if len(chain) == 0 {
+// ClientCerts returns the chain that the client has shown, in DER.
+func (c *Conn) ClientCerts() (chain [][]byte) {
+	for _, cert := range c.ConnectionState().PeerCertificates {
+		chain = append(chain, cert.Raw)
+	}
+	return chain
+}
+
+// VerifyClientCert reports whether a client's chain leads to a CA in caPEM, and returns its certificate as an RFC 9440 header for workers.
+func VerifyClientCert(der [][]byte, caPEM string) (header string, ok bool) {
+	chain, err := x509.ParseCertificates(slices.Concat(der...))
+	if err != nil || len(chain) == 0 {
 		return "", false
 	}
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
@@ -64,7 +73,7 @@ func (c *Conn) VerifyClientCert(caPEM string) (header string, ok bool) {
 	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates,
+	_, err = chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return ":" + base64.StdEncoding.EncodeToString(chain[0].Raw) + ":", err == nil
 }

@@ -53,11 +53,11 @@ func TestClientProvesItsAuthority(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, ok := server.VerifyClientCert(pemOf(root.cert))
+		text, ok := VerifyClientCert(server.ClientCerts(), pemOf(root.cert))
 		if want := usage == x509.ExtKeyUsageClientAuth; ok != want || (ok && text != ":"+base64.StdEncoding.EncodeToString(leaf.Raw)+":") {
 			t.Errorf("usage %v: got %q, %v; want %v", usage, text, ok, want)
 		}
-		if _, ok := server.VerifyClientCert(pemOf(other.cert)); ok {
+		if _, ok := VerifyClientCert(server.ClientCerts(), pemOf(other.cert)); ok {
 			t.Error("the certificate passes for one of another authority")
 		}
 	}
