@@ -37,10 +37,11 @@ type Options struct {
 // release's manifest (the list of its assets), and publishes an immutable table for requests.
 type Manager struct {
 	opts                            Options
-	tables                          sync.Map      // *table by app
-	idle                            idleFlags     // marks the sites that need no asset lookups
-	waiting                         atomic.Int32  // requests waiting for a table or chunks
-	stopped                         chan struct{} // closed when Run returns and tables stop updating
+	tables                          sync.Map              // *table by app
+	empty                           atomic.Pointer[table] // for the apps without a table; its appVersion is the index of the last configuration
+	idle                            idleFlags             // marks the sites that need no asset lookups
+	waiting                         atomic.Int32          // requests waiting for a table or chunks
+	stopped                         chan struct{}         // closed when Run returns and tables stop updating
 	counts                          struct{ served, failed, dropped atomic.Uint64 }
 	wake                            chan struct{} // signals that due is not empty
 	work                            sync.WaitGroup
@@ -62,6 +63,7 @@ type ledgerFile struct {
 func New(opts Options) *Manager {
 	mgr := &Manager{opts: opts, sites: make(map[string]*site), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 		servingLoadSem: make(chan struct{}, maxLoading), previousLoadSem: make(chan struct{}, maxLoading)}
+	mgr.empty.Store(&table{replaced: make(chan struct{})})
 	wholefile.Sweep(opts.Folder)
 	entries, _ := os.ReadDir(opts.Folder) // missing until the first ledger is saved
 	for _, entry := range entries {
@@ -140,6 +142,7 @@ func (mgr *Manager) applyConfig(ctx context.Context, prev, c *spec.Cluster, caug
 		}
 		mgr.publishSite(ctx, s)
 	}
+	close(mgr.empty.Swap(&table{appVersion: c.Index, replaced: make(chan struct{})}).replaced)
 }
 
 // publishSite replaces the site's table and starts any loads, saves and timers that it needs. The caller holds mu.

@@ -17,13 +17,14 @@ const (
 	maxSyncAttempts  = 10
 	blockingAttempts = 4
 	peersPerAttempt  = 5
+	// maxPeerWait is how long a node that has just started may take to find its first peer.
+	maxPeerWait = 10 * time.Second
 )
 
 // startSync completes a site's ledger (the releases whose assets are kept) from peers, in the background. restart replaces a running sync,
 // whose backoff may have grown long. The caller holds mu.
 func (mgr *Manager) startSync(ctx context.Context, s *site, restart bool) {
 	if !s.ledger.Incomplete ||
-		!mgr.caughtUp ||
 		(s.syncsLeft > 0 && !restart) ||
 		ctx.Err() != nil {
 		return
@@ -35,8 +36,23 @@ func (mgr *Manager) startSync(ctx context.Context, s *site, restart bool) {
 	s.syncsLeft, s.cancelSync = maxSyncAttempts, stop
 	mgr.work.Go(func() {
 		defer stop()
+		mgr.awaitPeers(syncCtx)
 		mgr.retryWithBackoff(syncCtx, s, maxRetryDelay, func() error { return mgr.syncLedger(ctx, s) })
 	})
+}
+
+// awaitPeers keeps the attempts that requests wait for from being used up while there is nobody to ask.
+func (mgr *Manager) awaitPeers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxPeerWait)
+	defer cancel()
+
+	for len(mgr.opts.Cluster.LivePeers()) == 0 && len(mgr.opts.Cluster.Store.Servers()) > 1 {
+		select {
+		case <-time.After(minRetryDelay):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // syncLedger makes one attempt. It returns nil if a peer has a complete ledger, all peers have responded, or no attempts are left.
@@ -60,7 +76,7 @@ func (mgr *Manager) syncLedger(ctx context.Context, s *site) (err error) {
 		allResponded := responded == len(others) && (responded > 0 || len(mgr.opts.Cluster.Store.Servers()) == 1)
 		if s.syncsLeft--; ctx.Err() == nil &&
 			(complete || allResponded || s.syncsLeft <= 0) {
-			s.syncsLeft, s.ledger.Incomplete = 0, false
+			s.syncsLeft, s.ledger.Incomplete = 0, !mgr.caughtUp // the current configuration starts another sync
 		} else {
 			err = errors.New("no other server has said which releases it keeps")
 		}

@@ -33,10 +33,9 @@ type table struct {
 	replaced          chan struct{} // closed when this table is superseded
 }
 
-// isIdle reports whether all requests can go straight to the app.
+// isIdle reports whether all requests can go straight to the app. Of a site without a table, that is not known yet.
 func (t *table) isIdle() bool {
-	return t == nil ||
-		(len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending)
+	return t != nil && len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending
 }
 
 // shouldServe reports whether path is a known asset that some serving release lacks. final is false if the next table may differ.
@@ -101,6 +100,17 @@ func (mgr *Manager) tableOf(app string) *table {
 	return found
 }
 
+// findTable returns an app's table. For an app without one, it returns an empty table while one may still come, and then nil.
+func (mgr *Manager) findTable(app string) *table {
+	if t := mgr.tableOf(app); t != nil {
+		return t
+	}
+	if empty := mgr.empty.Load(); mgr.isBehind(empty, mgr.opts.AppVersion(app)) {
+		return empty
+	}
+	return mgr.tableOf(app) // it may have come meanwhile
+}
+
 // isBehind reports whether t predates the given version of its app and will still be updated.
 func (mgr *Manager) isBehind(t *table, appVersion uint64) bool {
 	select {
@@ -116,7 +126,7 @@ func (mgr *Manager) MayServe(app, folder string, path []byte) bool {
 	if bytes.IndexByte(path, '.') < 0 {
 		return false
 	}
-	t := mgr.tableOf(app)
+	t := mgr.findTable(app)
 	if t == nil {
 		return false
 	}
@@ -151,7 +161,7 @@ func (mgr *Manager) awaitTable(app, path string, lookup func(*table, string) (ha
 	var timeout <-chan time.Time
 	appVersion := mgr.opts.AppVersion(app) // read once, so that later changes do not prolong the wait
 	stopped := mgr.stopped
-	for t := mgr.tableOf(app); t != nil; t = mgr.tableOf(app) {
+	for t := mgr.findTable(app); t != nil; t = mgr.findTable(app) {
 		switch has, final := lookup(t, path); {
 		case mgr.isBehind(t, appVersion) && (has || isWorthWaiting(path)): // wait: the file may no longer be public
 		case has:

@@ -146,7 +146,6 @@ func TestDamagedChunksAndLedgerComeFromAPeer(t *testing.T) {
 	damage("assets/shop")
 	n.Restart()
 	s.awaitStatus(n, "/", http.StatusOK)
-	s.awaitStatus(n, scriptURL("cart", "1"), http.StatusOK) // the page can come from the peer before the ledger has
 	s.expectScripts(n, "1")
 }
 
