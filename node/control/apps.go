@@ -36,6 +36,7 @@ type appController struct {
 	credentials *credentialChecker
 	log         hclog.Logger
 	view        *overview
+	searches    map[int]fruitlessSearch // by the PID of a running worker; see hasWritten
 }
 
 func (c *appController) routes() []api.Route {

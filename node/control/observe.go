@@ -114,7 +114,7 @@ func (c *appController) hasDataElsewhere(app spec.App) bool {
 		}
 		pids := procfs.ListTree(worker.PID)
 		name, _ := findOpenDatabase(pids)
-		return name != "" || slices.ContainsFunc(pids, procfs.HasWrittenToDisk)
+		return name != "" || c.hasWritten(app, worker, pids)
 	})
 }
 

@@ -138,12 +138,7 @@ require('http').createServer((q, r) => {
 }
 
 func TestUploadsInMemoryPinNothing(t *testing.T) {
-	c := startSampleCluster(t)
-	// On ext4 without a journal, the kernel counts the new access time of a file as a write of its reader.
-	for _, n := range c.nodes {
-		_ = n.Command("chattr", "-R", "+A", n.Dir).Run() // other file systems, and sockets, refuse it
-	}
-	s := c.newSample(t, "shop", counterServer, "multer")
+	s := startSampleCluster(t).newSample(t, "shop", counterServer, "multer")
 	first := s.deploySite()
 	lab.Eventually(t, time.Minute, func() error { // until then the leader may change the app too
 		var found []api.Description
@@ -158,6 +153,24 @@ func TestUploadsInMemoryPinNothing(t *testing.T) {
 	}
 	s.runRemedy(first, "if the guess from multer is wrong")
 	s.awaitWorkers("shop", everyCore)
+}
+
+func TestUploadOutsideTheProjectPins(t *testing.T) {
+	const uploadServer = `require('http').createServer((q, r) => {
+  if (q.method === 'POST') require('fs').writeFileSync(%q, 'photo');
+  r.end('ok');
+}).listen(process.env.PORT);`
+	code := fmt.Sprintf(uploadServer, filepath.Join(lab.AppDir(t), "photo.jpg"))
+	s := startSampleCluster(t).newSample(t, "gallery", code, "multer")
+	s.deploySite()
+
+	s.request(0, http.MethodPost, "")
+	lab.Eventually(t, time.Minute, func() error {
+		if !strings.Contains(s.run("describe gallery -json"), `"pinned": true`) {
+			return errors.New("it is not pinned to its upload")
+		}
+		return nil
+	})
 }
 
 func TestSessionsBesideADatabaseGetACookie(t *testing.T) {

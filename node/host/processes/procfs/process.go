@@ -22,9 +22,6 @@ func readProcess[T any](pid int, read func(procfs.Proc) (T, error)) (value T) {
 // Stat returns a process's state, parent, group and times. Its PID is 0 if the process has exited.
 func Stat(pid int) procfs.ProcStat { return readProcess(pid, procfs.Proc.Stat) }
 
-// HasWrittenToDisk reports whether a process has changed any file on a disk.
-func HasWrittenToDisk(pid int) bool { return readProcess(pid, procfs.Proc.IO).WriteBytes > 0 }
-
 // ReadCommandLine returns nothing for a process that has exited.
 func ReadCommandLine(pid int) []string { return readProcess(pid, procfs.Proc.CmdLine) }
 
