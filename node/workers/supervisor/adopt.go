@@ -99,7 +99,7 @@ func (s *Supervisor) adopt(k keeper.Kept, r workerRecord) {
 	if !k.Reaped { // else the number may be another's
 		p.started = startOf(k.PID, r.Started)
 	}
-	if u := r.Spec.Uncaught; u != nil && u.Lacks == "" { // an unsupported Node.js is found anew for each release
+	if u := r.Spec.Uncaught; u != nil && u.Lacks == "" && !u.IsForeign { // those two are found anew for each release
 		s.uncaught.set(r.Spec.App, *u)
 	}
 	adoptLogs(p, k.FDs, r)

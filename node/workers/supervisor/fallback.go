@@ -6,8 +6,8 @@ import (
 	"meshnode/node/workers/supervisor/nodeipc"
 )
 
-// A worker whose listen calls the node cannot intercept falls back from mode cluster to mode port. uncaught.go and unsupported.go each
-// detect one cause and record it here, and fallBack alone decides how the next worker starts.
+// A worker whose listen calls the node cannot intercept falls back from mode cluster to mode port. uncaught.go, unsupported.go and
+// foreign.go each detect one cause and record it here, and fallBack alone decides how the next worker starts.
 
 // Uncaught is an app whose workers bind their ports by themselves.
 type Uncaught struct {
@@ -19,6 +19,8 @@ type Uncaught struct {
 	// Lacks is set if the cause is an unsupported Node.js. The preload then moves the app's main listener to PORT.
 	Lacks string           `json:"Lacks,omitempty"`
 	Move  nodeipc.PortMove `json:"Move,omitzero"`
+	// IsForeign is set if a site's program has bound the port in PORT.
+	IsForeign bool `json:"IsForeign,omitempty"`
 }
 
 // Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.
@@ -72,6 +74,17 @@ func (s *Supervisor) Uncaught() map[string]Uncaught {
 type portMove struct {
 	release  uint64
 	uncaught Uncaught
+}
+
+// restartWith stops a worker so that its slot starts the same release in mode port. It reports false if the worker is stopping already.
+func (p *workerProcess) restartWith(found Uncaught) bool {
+	if p.loadRecord().Retiring || p.startup.awaitsModePort.Swap(true) {
+		return false
+	}
+
+	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
+	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.findKillTimeout()) })
+	return true
 }
 
 // asksCluster reports whether a spec asks for mode cluster, whatever became of that.

@@ -18,7 +18,7 @@ type startup struct {
 	up          chan struct{} // closed on reaching policy.Up
 
 	askedForPort, hasFixedPort atomic.Bool
-	awaitsModePort             atomic.Bool                         // its Node.js is unsupported, and it is being stopped for that
+	awaitsModePort             atomic.Bool                         // it is being stopped to start again in mode port
 	mainListen                 atomic.Pointer[nodeipc.Unsupported] // the likeliest main port so far, on such a Node.js
 	checkFailure               atomic.Value                        // string: the last health check error, until a check passes
 	pageFailure                atomic.Pointer[string]              // how its front page has failed the trial

@@ -39,6 +39,10 @@ func (s *slot) collided(p *workerProcess) bool {
 	if p.retired != nil || p.exit.Code() == 0 || len(said) == 0 || p.startup.askedForPort.Load() {
 		return false
 	}
+	if p.foundSitePortTaken(said) {
+		s.portMove.Store(&portMove{release: p.spec.Release, uncaught: Uncaught{IsForeign: true, Slot: p.Slot}})
+		return true
+	}
 	u, known := s.sup.uncaught.get(s.app)
 	holder, addrs := s.holder(said)
 	clients := slices.Concat(p.spec.Clients, s.sup.o.clients(s.app))

@@ -57,9 +57,6 @@ func (p *workerProcess) awaitMainPort() {
 }
 
 func (p *workerProcess) restartInModePort(main nodeipc.Unsupported) {
-	if p.loadRecord().Retiring || p.startup.awaitsModePort.Swap(true) {
-		return
-	}
 	found := Uncaught{Lacks: p.loadRecord().Lacks, Move: nodeipc.PortMove{Port: main.Port, CanSend: main.CanSend}, Slot: p.Slot}
 	switch {
 	case p.spec.Site: // its own ports are closed to other machines
@@ -67,9 +64,9 @@ func (p *workerProcess) restartInModePort(main nodeipc.Unsupported) {
 	case p.spec.Port == 0:
 		found.Addrs = []string{clientAddr(parseListenAddr(main))}
 	}
-	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
-	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
-	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.findKillTimeout()) })
+	if p.restartWith(found) {
+		p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
+	}
 }
 
 // findLack returns what the worker's Node.js lacks, or "".

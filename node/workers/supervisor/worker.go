@@ -149,6 +149,7 @@ func (p *workerProcess) startTasks(dead <-chan struct{}) *sync.WaitGroup {
 	}
 	if p.Channel != nil {
 		tasks.Go(func() { p.serveIPC(dead) })
+		tasks.Go(func() { p.watchSitePort(dead) })
 	}
 	if p.Monitor() != nil {
 		tasks.Go(func() { standbyWatcher{p, p.slot}.run(dead) })

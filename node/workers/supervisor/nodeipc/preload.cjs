@@ -6,10 +6,16 @@
 //    server (hear.cjs, leave.cjs), and show when they take a heap snapshot (snapshot.cjs);
 //  - Next.js gets cache handlers that all workers of the app agree with (next.cjs).
 // On a Node.js that lacks one of the private names which these need, only next.cjs and fallback.cjs run.
-const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_PORT_MOVE, MESHNODE_PURGES, PORT } = process.env;
-delete process.env.MESHNODE_CHANNEL; // who is started by this process has no such channel
+
+// Other runtimes obey NODE_OPTIONS too, and claim the name and version of Node.js. They may end at a mere look at a variable, so nothing
+// is touched without proof: only Node.js has loaded its own internals by now.
+const isNode = () => typeof process === 'object' && process.moduleLoadList?.length > 0;
 
 function loadParts() {
+  const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_PORT_MOVE, MESHNODE_PURGES, PORT } = process.env;
+  delete process.env.MESHNODE_CHANNEL; // who is started by this process has no such channel
+  if (!MESHNODE_WORKER) return;
+
   if (MESHNODE_PURGES) require('./preload/next.cjs').register();
   if (MESHNODE_PORT_MOVE) {
     require('./preload/fallback.cjs').movePort(JSON.parse(MESHNODE_PORT_MOVE), Number(PORT));
@@ -26,4 +32,4 @@ function loadParts() {
   if (MESHNODE_CHANNEL === 'program' && process.channel) require('./preload/program.cjs');
 }
 
-if (MESHNODE_WORKER) loadParts();
+if (isNode()) loadParts();

@@ -1,0 +1,62 @@
+package supervisor
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A site's program behind a launcher may be anything: Deno, Python, or a Node.js that has lost NODE_OPTIONS. It binds the port in PORT
+// without asking, where no request reaches it. It then has the port, or ends because that is taken. Either way it starts again in mode port.
+
+// minBindLook is the shortest pause between two looks at the ports of a worker that is starting.
+const minBindLook = 500 * time.Millisecond
+
+// findSitePort returns the port that a site's worker in mode cluster is told to listen on, as ":3000". It is "" for any other worker, and
+// where the node has the port open for the app: uncaught.go keeps those clients.
+func (s Spec) findSitePort() string {
+	if s.Mode != ModeCluster || !s.Serves || s.Port > 0 {
+		return ""
+	}
+
+	port := ""
+	for _, variable := range s.Env {
+		if value, ok := strings.CutPrefix(variable, "PORT="); ok {
+			port = value
+		}
+	}
+	if number, _ := strconv.Atoi(port); number <= 0 {
+		return ""
+	}
+	return ":" + port
+}
+
+// watchSitePort looks at a worker's ports until it asks for one. Any other port may be a debugger's or a helper's.
+func (p *workerProcess) watchSitePort(dead <-chan struct{}) {
+	port := p.spec.findSitePort()
+	for port != "" && !p.startup.askedForPort.Load() {
+		select {
+		case <-time.After(max(minBindLook, time.Since(p.started)/10)):
+		case <-p.startup.up:
+			return
+		case <-dead:
+			return
+		}
+
+		if p.isForeign() && len(namedAddrs([]string{port}, p.ownAddrs())) > 0 {
+			p.restartWith(Uncaught{IsForeign: true, Slot: p.Slot})
+			return
+		}
+	}
+}
+
+// isForeign reports whether no listen call of the worker has reached the node.
+func (p *workerProcess) isForeign() bool { return !p.startup.askedForPort.Load() && p.findLack() == "" }
+
+// foundSitePortTaken reports whether a worker has ended because another one, or another site, has the port in its PORT. said are its lines
+// about an address in use.
+func (p *workerProcess) foundSitePortTaken(said []string) bool {
+	port := p.spec.findSitePort()
+	return port != "" && (mentions(said, port) || !slices.ContainsFunc(said, namesPort))
+}
