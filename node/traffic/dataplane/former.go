@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -9,11 +10,20 @@ import (
 	"time"
 
 	"meshnode/node/traffic/dataplane/carried"
+	"meshnode/store/spec"
 )
 
 // closeFormerIdle follows a change of which the previous processes know nothing. One of version 0.1.0 would still route the next request of
 // an idle client by itself, so it has to close those. Later versions pass the request on, and ignore this order.
 func (p *Plane) closeFormerIdle() { carried.Tell(p.folder, order{Kind: closeIdle}) }
+
+// changesRouting reports whether an app, its placement or a setting has changed. The settings name the drained servers.
+func changesRouting(previous, c *spec.Cluster) bool {
+	changed, onlyRollouts := c.OnlyRollouts(previous)
+	return !onlyRollouts || slices.ContainsFunc(changed, func(app string) bool {
+		return !maps.Equal(previous.Apps.Get(app).Placed, c.Apps.Get(app).Placed)
+	})
+}
 
 // Marks are the workers that a successor may not take for drained.
 type Marks struct {

@@ -144,7 +144,6 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 			last[i].last = balancer.PeerReportCache{}
 		}
 	}
-	hasLostApp := false
 	for i, app := range list {
 		found := len(entries) > 0 && last[i].name != "" && entries[0].App == last[i].name
 		if !found {
@@ -160,14 +159,9 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service, Streams: findStreams(app.name, entries)}
 		}
-		hadWorkers := last[i].hasWorkers
-		last[i].hasWorkers = r.Ready > 0 || (isUpgrading && hadWorkers)
-		hasLostApp = hasLostApp || (hadWorkers && !last[i].hasWorkers)
+		last[i].hasWorkers = r.Ready > 0 || (isUpgrading && last[i].hasWorkers)
 		r.IsUpgrading = isUpgrading && last[i].hasWorkers
 		last[i].last.Set(app.picker, peer, r, at)
-	}
-	if hasLostApp {
-		s.plane.closeFormerIdle()
 	}
 }
 

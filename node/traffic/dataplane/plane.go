@@ -217,11 +217,11 @@ func (p *Plane) Run(ctx context.Context) {
 func (p *Plane) watchApps(ctx context.Context) {
 	for c := range p.cluster.Store.Watch(ctx) {
 		previous := p.lastConfig.Swap(c)
+		if previous != nil && changesRouting(previous, c) {
+			p.closeFormerIdle()
+		}
 		if p.applyRollouts(previous, c) {
 			continue
-		}
-		if previous != nil && len(c.ChangedApps(previous)) > 0 {
-			p.closeFormerIdle()
 		}
 		limits := make(map[string]tcp.Gate, c.Apps.Len()+1)
 		limits[""] = sharedGate(c)
