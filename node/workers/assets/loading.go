@@ -32,7 +32,7 @@ func (mgr *Manager) startLoads(ctx context.Context, s *site) {
 			continue
 		}
 		loadCtx, cancel := context.WithCancel(ctx)
-		m, maxDelay := l.manifest, maxRetryDelay
+		m, maxDelay, begun := l.manifest, maxRetryDelay, time.Now()
 		if isServing(r) {
 			maxDelay = maxServingRetryDelay
 		}
@@ -44,7 +44,8 @@ func (mgr *Manager) startLoads(ctx context.Context, s *site) {
 				if m == nil {
 					var loaded *manifest
 					loaded, err = mgr.loadThrottled(loadCtx, r)
-					mgr.updateSite(ctx, s, func() { l.manifest, l.failed = loaded, err != nil })
+					hasFailed := err != nil && time.Since(begun) >= maxWait // a node that has just started knows no peers yet
+					mgr.updateSite(ctx, s, func() { l.manifest, l.failed = loaded, hasFailed })
 				} else {
 					err = fetchMissing(loadCtx, mgr.opts.Chunks, chunksOf(m.refs, m.files))
 				}
