@@ -107,6 +107,6 @@ func TestOtherRuntimesBehindNpmStartBesideANodeSite(t *testing.T) {
 	newLaunchedSite(t, l, n, "deno").release(deno+" run --allow-net --allow-env=PORT", "server.js", denoServer, "1")
 	newLaunchedSite(t, l, n, "bun").release(bun, "server.js", bunServer, "1")
 	newLaunchedSite(t, l, n, "python").release(python, "server.py", pythonServer, "1")
-	newLaunchedSite(t, l, n, "go").release("APP_VERSION=1 "+fixture.GoProgram(t), "version.txt", "%s", "1")
+	newLaunchedSite(t, l, n, "go").release(fixture.GoProgram(t), "unused.txt", "%s", "") // it tells no version
 	suite.Ready(t, n, 10, time.Minute)
 }
