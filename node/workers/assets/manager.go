@@ -37,15 +37,17 @@ type Options struct {
 // release's manifest (the list of its assets), and publishes an immutable table for requests.
 type Manager struct {
 	opts                            Options
-	tables                          sync.Map              // *table by app
-	empty                           atomic.Pointer[table] // for the apps without a table; its appVersion is the index of the last configuration
-	idle                            idleFlags             // marks the sites that need no asset lookups
-	waiting                         atomic.Int32          // requests waiting for a table or chunks
-	stopped                         chan struct{}         // closed when Run returns and tables stop updating
+	tables                          sync.Map      // *table by app
+	idle                            idleFlags     // marks the sites that need no asset lookups
+	waiting                         atomic.Int32  // requests waiting for a table or chunks
+	stopped                         chan struct{} // closed when Run returns and tables stop updating
 	counts                          struct{ served, failed, dropped atomic.Uint64 }
 	wake                            chan struct{} // signals that due is not empty
 	work                            sync.WaitGroup
 	servingLoadSem, previousLoadSem chan struct{}
+
+	// empty stands in for the apps without a table. Its appVersion is the index of the last configuration.
+	empty atomic.Pointer[table]
 
 	mu    sync.Mutex // guards the fields below
 	sites map[string]*site

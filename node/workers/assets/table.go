@@ -35,7 +35,10 @@ type table struct {
 
 // isIdle reports whether all requests can go straight to the app. Of a site without a table, that is not known yet.
 func (t *table) isIdle() bool {
-	return t != nil && len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending
+	return t != nil &&
+		len(t.serving)+t.unloaded < 2 &&
+		len(t.previous) == 0 &&
+		!t.pending
 }
 
 // shouldServe reports whether path is a known asset that some serving release lacks. final is false if the next table may differ.

@@ -8,7 +8,7 @@ import (
 )
 
 // A site's program behind a launcher may be anything: Deno, Python, or a Node.js that has lost NODE_OPTIONS. It binds the port in PORT
-// without asking, where no request reaches it. It then has the port, or ends because that is taken. Either way it starts again in mode port.
+// without asking, where no request reaches it. It starts again in mode port, whether it has got the port or found it taken.
 
 // minBindLook is the shortest pause between two looks at the ports of a worker that is starting.
 const minBindLook = 500 * time.Millisecond

@@ -60,7 +60,8 @@ func (s *keptSite) newClient() *http.Client {
 // post sends a request that no client repeats to the first server. url has the site's name.
 func (s *keptSite) post(c *http.Client, url string) (status int, isReused bool, err error) {
 	trace := &httptrace.ClientTrace{GotConn: func(conn httptrace.GotConnInfo) { isReused = conn.Reused }}
-	request, err := http.NewRequestWithContext(httptrace.WithClientTrace(s.t.Context(), trace), http.MethodPost, url, strings.NewReader("a"))
+	ctx := httptrace.WithClientTrace(s.t.Context(), trace)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("a"))
 	if err != nil {
 		return 0, false, err
 	}
