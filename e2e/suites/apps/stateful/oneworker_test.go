@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/suite"
 	"meshnode/node/portable/api"
 )
@@ -155,22 +156,34 @@ func TestUploadsInMemoryPinNothing(t *testing.T) {
 	s.awaitWorkers("shop", everyCore)
 }
 
-func TestUploadOutsideTheProjectPins(t *testing.T) {
-	const uploadServer = `require('http').createServer((q, r) => {
-  if (q.method === 'POST') require('fs').writeFileSync(%q, 'photo');
+func TestWriteOutsideTheProjectPinsAndAReadDoesNot(t *testing.T) {
+	const fileServer = `require('http').createServer((q, r) => {
+  if (q.method === 'POST') require('fs').%s(%q, 'utf8');
   r.end('ok');
 }).listen(process.env.PORT);`
-	code := fmt.Sprintf(uploadServer, filepath.Join(lab.AppDir(t), "photo.jpg"))
-	s := startSampleCluster(t).newSample(t, "gallery", code, "multer")
-	s.deploySite()
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l, dir := lab.New(t, 1), lab.AppDir(t)
+	c, old := sampleCluster{l, l.Cluster("-cores", "2")}, fixture.WriteFile(t, filepath.Join(dir, "old.jpg"), "photo")
+	reader := c.newSample(t, "archive", fmt.Sprintf(fileServer, "readFileSync", old), "multer")
+	writer := c.newSample(t, "gallery", fmt.Sprintf(fileServer, "writeFileSync", filepath.Join(dir, "new.jpg")), "multer")
+	reader.deploySite()
+	writer.deploySite()
 
-	s.request(0, http.MethodPost, "")
+	fixture.RunShell(t, dir, "sync old.jpg") // only the first to change a block is charged for it
+	reader.request(0, http.MethodPost, "")
+	writer.request(0, http.MethodPost, "")
+
+	isPinned := func(s *sample) bool { return strings.Contains(s.run("describe "+s.name+" -json"), `"pinned": true`) }
 	lab.Eventually(t, time.Minute, func() error {
-		if !strings.Contains(s.run("describe gallery -json"), `"pinned": true`) {
-			return errors.New("it is not pinned to its upload")
+		if !isPinned(writer) {
+			return errors.New("the writer is not pinned to its file")
 		}
 		return nil
 	})
+	if isPinned(reader) { // the server judges its apps in the order of their names
+		t.Error("the reader is pinned without data")
+	}
 }
 
 func TestSessionsBesideADatabaseGetACookie(t *testing.T) {
