@@ -33,7 +33,7 @@ func TestDeployAfterAnUpgradeEndsTheStreamsOfTheFormerProcess(t *testing.T) {
 }
 
 func TestConnectionsOfTheFormerProcessEndWithALostServer(t *testing.T) {
-	lab.Beside(t)
+	lab.Alone(t)
 	s := newCluster(t, 3)
 	n := s.nodes[0]
 	s.startApp(t, 1, "-i", "1", "-on-node", "h2")
