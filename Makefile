@@ -6,7 +6,7 @@ FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
 .PHONY: build build-servers build-macos help install uninstall packages demo check format lint fuzz fuzz-short sim clean
-.PHONY: test test-all test-timed test-plain test-race test-slow test-models test-promises test-suites test-long test-packages
+.PHONY: test test-all test-timed test-plain test-race test-slow test-brief test-models test-promises test-suites test-long test-packages
 .PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -126,6 +126,10 @@ test-timed:
 
 test-slow:
 	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
+
+# The other tests of those packages take seconds, so the gate has them.
+test-brief:
+	@$(call runPackages,$(PLAIN) test -short,$(SIMULATIONS))
 
 test-models:
 	@$(call runPackages,$(PLAIN) test -run '$(MODELS)',$(MODELLED))

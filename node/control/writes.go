@@ -55,5 +55,5 @@ func (c *appController) findWrite(app spec.App, worker supervisor.Status) string
 	home, _ := procfs.ReadVariable(worker.PID, "HOME")
 	temp, _ := procfs.ReadVariable(worker.PID, "TMPDIR")
 	roots := []string{c.workers.Data.SharedDir(app), home, temp, procfs.Link(fmt.Sprintf("/proc/%d/cwd", worker.PID)), "/"}
-	return writer.FindWrite(roots, procfs.ListDisklessMounts())
+	return writer.FindWrite(roots, procfs.ListDisklessMounts(), appdata.MaxSearchedEntries)
 }

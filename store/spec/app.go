@@ -206,8 +206,8 @@ func (a App) Clone() App {
 }
 
 // SameProcess reports whether a worker started for a can stay for b: whether they agree in every field that a
-// running process depends on. Workers, Stopped, Order, Namespace, Process.Environment, Saved, Balance, Clients, Web, Placement, the operator that deployed its files, and the fields of the state machine
-// are not among them.
+// running process depends on. Workers, Stopped, Order, Namespace, Process.Environment, Saved, Balance, Clients, Web, Placement, the
+// operator that deployed its files, and the fields of the state machine are not among them.
 func (a App) SameProcess(b App) bool {
 	return bytes.Equal(a.process(), b.process())
 }

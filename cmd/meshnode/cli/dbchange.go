@@ -16,6 +16,7 @@ import (
 
 func (d *dbCommand) create(ctx context.Context) error {
 	_, err := d.findDatabase(ctx)
+	err = cmp.Or(err, d.Client.CheckVersion(ctx))
 	if err != nil {
 		return err
 	}

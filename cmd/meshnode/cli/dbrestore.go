@@ -161,6 +161,9 @@ func (d *dbCommand) restore(ctx context.Context) error {
 	if err == nil && d.isDryRun {
 		return d.tryRestore(ctx, dump)
 	}
+	if found.Name == "" { // it will be created
+		err = cmp.Or(err, d.Client.CheckVersion(ctx))
+	}
 	hasData := found.State == api.DatabaseUp || found.State == api.DatabaseDown
 	switch {
 	case err != nil:

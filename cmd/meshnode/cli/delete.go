@@ -37,5 +37,9 @@ func sendPurge(ctx context.Context, client *api.Client, name string) (api.Change
 }
 
 func sendDelete(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+	err := client.CheckVersion(ctx) // an earlier version would not keep the secrets
+	if err != nil {
+		return api.Change{}, err
+	}
 	return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 }

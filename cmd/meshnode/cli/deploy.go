@@ -67,7 +67,8 @@ func deployVerb() verb {
 				f.request.Project = name
 				return spec.ValidateProject(name)
 			})
-			fs.BoolVar(&f.request.Isolate, "isolate", false, "give a project that still runs as root its own user, and close its sites' ports")
+			fs.BoolVar(&f.request.Isolate, "isolate", false,
+				"give a project that still runs as root its own user, and close its sites' ports")
 			fs.BoolVar(&f.request.DryRun, "dry-run", false, "build and show what would change, without uploading anything")
 			fs.Func("stage", "`name` deploy a separate copy of the project, like staging, with its own apps, hosts and data",
 				func(name string) error {

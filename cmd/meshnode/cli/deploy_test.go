@@ -36,7 +36,8 @@ func sampleValues() map[string]string {
 		"compress": " -host a.example", "cache": " -host a.example", "maintenance-page": "down.html -host a.example",
 		"response-timeout": "9s -host a.example", "client-ca": "ca.pem -host a.example", "header": "X-A:b -host a.example", "request-header": "X-A:b -host a.example", "strip-path": " -host a.example",
 		"no-own-port": " -host a.example", "own-port": " -host a.example",
-		"allow": "10.0.0.0/8 -host a.example", "deny": "10.0.0.1 -host a.example", "basic-auth": "ann:x -host a.example", "redirect": "/a=/b -host a.example", "cwd": "sub", "shared": "uploads", "build": "true",
+		"allow": "10.0.0.0/8 -host a.example", "deny": "10.0.0.1 -host a.example", "basic-auth": "ann:x -host a.example",
+		"redirect": "/a=/b -host a.example", "cwd": "sub", "shared": "uploads", "build": "true",
 	}
 }
 

@@ -194,8 +194,9 @@ func TestUpgradeReportsItsEnd(t *testing.T) {
 	reqs := make(requests, 4)
 	begun := api.Upgrade{Version: "v2", Running: true}
 	term := mockTerm(t, capture(reqs, api.OpUpgrade, begun), always(api.OpUpgradeStatus, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
-		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpMatchProduction, api.KeptAnswer{}), always(api.OpStatus, api.Status{}),
-		always(api.OpIdentify, api.Identity{}), always(api.OpProjects, api.Projects{Level: feature.Oldest}))
+		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpMatchProduction, api.KeptAnswer{}),
+		always(api.OpStatus, api.Status{}), always(api.OpIdentify, api.Identity{}),
+		always(api.OpProjects, api.Projects{Level: feature.Oldest}))
 	const takesOver = "v2 is able to run here, and takes over\n"
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)
 	reqs.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	historyHeader = "# Written by make: each test, its passes and failures, its last duration, and its last pass and failure with the commit.\n"
+	historyHeader = "# Written by make: each test, its passes and failures, its duration, and its last pass and failure.\n"
 	never         = "-"
 	entryFields   = 5
 )

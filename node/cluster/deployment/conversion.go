@@ -14,6 +14,7 @@ import (
 // project that has run without them needs root or has clients at its ports, so its operator decides.
 type Conversion struct {
 	state      *spec.Cluster
+	wanted     []DesiredApp
 	hasConsent bool
 	hasRun     bool          // the project is not new
 	otherUser  string        // describes workers with a user of their choice, which would lose their files meanwhile
@@ -23,7 +24,7 @@ type Conversion struct {
 
 // NewConversion finds the apps of a deploy that lack a safe default. Apply changes them in place.
 func NewConversion(in api.DeployRequest, wanted []DesiredApp, state *spec.Cluster) Conversion {
-	c := Conversion{state: state, hasConsent: in.Isolate}
+	c := Conversion{state: state, wanted: wanted, hasConsent: in.Isolate}
 	for i, w := range wanted {
 		old, exists := state.Apps.Lookup(cmp.Or(in.Renamed[w.App.Name], w.App.Name))
 		c.hasRun = c.hasRun || exists
@@ -84,18 +85,30 @@ func (c Conversion) Apply(servers api.OwnUserAnswer) (notes []string, err error)
 		return nil, c.refuse()
 	}
 
-	for _, w := range c.asRoot {
-		w.App.Protection.HasOwnUser = true
-		if c.hasRun {
-			w.Renew = w.Renew || !w.App.LooksLikeStep() // with unchanged files, root's workers would stay
-			notes = append(notes, w.App.Name+" gets its project's own user in place of root; user: root undoes that")
-		}
+	if len(c.asRoot) > 0 {
+		notes = append(notes, c.giveOwnUser()...)
 	}
 	for _, w := range c.open {
 		w.App.Protection.IsClosed = true
 		notes = append(notes, w.App.Name+": its own port is closed to other machines now; own_port: true opens it")
 	}
 	return notes, nil
+}
+
+// giveOwnUser marks every app of the project: one with a user of its choice needs the project's group, and a stopped one may return.
+func (c Conversion) giveOwnUser() (notes []string) {
+	for i, w := range c.wanted {
+		c.wanted[i].App.Protection.HasOwnUser = !w.App.Bundle.IsZero()
+	}
+	if !c.hasRun {
+		return nil
+	}
+
+	for _, w := range c.asRoot {
+		w.Renew = w.Renew || !w.App.LooksLikeStep() // with unchanged files, root's workers would stay
+		notes = append(notes, w.App.Name+" gets its project's own user in place of root; user: root undoes that")
+	}
+	return notes
 }
 
 // refuse names both ways on.

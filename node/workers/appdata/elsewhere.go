@@ -11,8 +11,8 @@ import (
 	"meshnode/node/host/rights"
 )
 
-// maxSearchedEntries is more than a server's system has. Searching them takes about a second.
-const maxSearchedEntries = 200_000
+// MaxSearchedEntries is far more than a usual server has. Searching 200,000 takes about a second.
+const MaxSearchedEntries = 2_000_000
 
 // Writer is a process whose writes are looked for.
 type Writer struct {
@@ -22,13 +22,17 @@ type Writer struct {
 }
 
 // FindWrite returns a file or folder that the writer may have changed, or "". It searches the roots in their order, each from the top down,
-// and leaves out the skipped folders. A node's data folder is left out too, because the node may have the same user.
-func (w Writer) FindWrite(roots, skipped []string) string {
-	left := maxSearchedEntries
+// and leaves out the skipped folders. A node's data folder is left out too, because the node may have the same user. Where the
+// limit of entries ends the search, that folder counts as changed: a needless pin loses nothing.
+func (w Writer) FindWrite(roots, skipped []string, limit int) string {
+	left := limit
 	for _, root := range roots {
-		for queue := []string{root}; len(queue) > 0 && left > 0; queue = queue[1:] {
+		for queue := []string{root}; len(queue) > 0; queue = queue[1:] {
 			entries := readEntries(queue[0], left)
 			left -= len(entries)
+			if left <= 0 {
+				return queue[0]
+			}
 			if isDataFolder(entries) {
 				continue
 			}

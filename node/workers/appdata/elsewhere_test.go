@@ -47,10 +47,25 @@ func TestFindWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			got := c.writer.FindWrite([]string{root}, []string{filepath.Join(root, "nfs")})
+			got := c.writer.FindWrite([]string{root}, []string{filepath.Join(root, "nfs")}, MaxSearchedEntries)
 			if (got == path) != c.isFound || (got == "") == c.isFound {
 				t.Errorf("found %q", got)
 			}
 		})
+	}
+}
+
+func TestSearchThatGivesUpCountsAsAWrite(t *testing.T) {
+	root := t.TempDir()
+	err := os.MkdirAll(filepath.Join(root, "a/b/c"), 0o755)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	writer := Writer{Since: time.Now().Add(time.Hour)}
+	for limit, isFound := range map[int]bool{2: true, 10: false} {
+		if got := writer.FindWrite([]string{root}, nil, limit); (got != "") != isFound {
+			t.Errorf("with a limit of %d: found %q", limit, got)
+		}
 	}
 }

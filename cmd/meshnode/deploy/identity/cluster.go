@@ -26,8 +26,13 @@ func ReadSource(dir, file, stage string) spec.Source {
 func FetchProjects(ctx context.Context, client *api.Client) (api.Projects, error) {
 	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
 	isTooOld := err == nil && all.Level < feature.Oldest
-	if api.CodeOf(err) == api.CodeNotFound || isTooOld {
-		err = cmp.Or(client.CheckVersion(ctx), err)
+	if api.CodeOf(err) != api.CodeNotFound && !isTooOld {
+		return all, err
+	}
+
+	refusal := client.CheckClusterVersion(ctx)
+	if api.CodeOf(refusal) == api.CodeOutdated { // a limited certificate may not ask all that it takes
+		return all, refusal
 	}
 	return all, err
 }

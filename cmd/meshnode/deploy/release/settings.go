@@ -36,7 +36,8 @@ func (d *draft) keepInferredFlags(ctx context.Context, old spec.App) bool {
 	if desc.From != "" {
 		return false
 	}
-	d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", old.Name, strings.Join(appfile.FormatSavedFlags(old.Saved), " -"))
+	flags := strings.Join(appfile.FormatSavedFlags(old.Saved), " -")
+	d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", old.Name, flags)
 	d.folder.Current[old.Name] = old
 	return true
 }
