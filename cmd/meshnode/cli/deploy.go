@@ -67,8 +67,7 @@ func deployVerb() verb {
 				f.request.Project = name
 				return spec.ValidateProject(name)
 			})
-			fs.BoolVar(&f.request.Isolate, "isolate", false,
-				"give a project that still runs as root its own user, and close its sites' ports")
+			f.declareIsolate(fs)
 			fs.BoolVar(&f.request.DryRun, "dry-run", false, "build and show what would change, without uploading anything")
 			fs.Func("stage", "`name` deploy a separate copy of the project, like staging, with its own apps, hosts and data",
 				func(name string) error {
@@ -98,6 +97,10 @@ func declareSharedEnv(fs *flag.FlagSet, names *[]string) {
 			*names = append(*names, strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })...)
 			return nil
 		})
+}
+
+func (f *deployFlags) declareIsolate(fs *flag.FlagSet) {
+	fs.BoolVar(&f.request.Isolate, "isolate", false, "give a project that still runs as root its own user, and close its sites' ports")
 }
 
 func (f *deployFlags) declareBuildFlags(fs *flag.FlagSet) {

@@ -35,7 +35,7 @@ func NewConversion(in api.DeployRequest, wanted []DesiredApp, state *spec.Cluste
 		if c.lacksUser(w.App) {
 			c.asRoot = append(c.asRoot, &wanted[i])
 		}
-		if state.HasUndecidedPort(w.App) && !w.App.Stopped {
+		if state.HasUndecidedPort(w.App) && !w.App.Stopped && !w.App.IsFileServer() { // that has no port
 			c.open = append(c.open, &wanted[i])
 		}
 	}
@@ -71,6 +71,10 @@ func (c Conversion) Apply(servers api.OwnUserAnswer) (notes []string, err error)
 		c.asRoot = nil
 	}
 
+	if c.hasConsent {
+		notes = c.listKept()
+	}
+
 	obstacle := cmp.Or(servers.Obstacle, c.otherUser)
 	if len(c.asRoot) > 0 && obstacle != "" {
 		notes = append(notes, fmt.Sprintf("root still runs %s, because %s; change that, and deploy with -isolate, or set user: root",
@@ -93,6 +97,19 @@ func (c Conversion) Apply(servers api.OwnUserAnswer) (notes []string, err error)
 		notes = append(notes, w.App.Name+": its own port is closed to other machines now; own_port: true opens it")
 	}
 	return notes, nil
+}
+
+// listKept names the settings that win over the request's consent.
+func (c Conversion) listKept() (notes []string) {
+	for _, w := range c.wanted {
+		if w.App.Process.User == "root" {
+			notes = append(notes, w.App.Name+" still runs as root; remove user: root from the app file, or add -user '' to -isolate")
+		}
+		if w.App.Web.OwnPortOpen {
+			notes = append(notes, w.App.Name+" still has its own port open; set own_port: false, or without an app file add -no-own-port")
+		}
+	}
+	return notes
 }
 
 // giveOwnUser marks every app of the project: one with a user of its choice needs the project's group, and a stopped one may return.
@@ -128,7 +145,8 @@ func (c Conversion) refuse() error {
 	}
 
 	const and = " and "
-	remedy := fmt.Sprintf("to %s, deploy once with -isolate; to keep it as it is, write %s into the app file, or without one pass %s",
+	remedy := fmt.Sprintf("to %s, repeat the command with -isolate; to keep it as it is, write %s into the app file, "+
+		"or without one pass %s (the flags need the client of 0.2.0)",
 		strings.Join(changes, and), strings.Join(keys, and), strings.Join(flags, " "))
 	return api.Errorf(api.CodeConflict, remedy, "nothing was changed: %s", strings.Join(facts, ","+and))
 }

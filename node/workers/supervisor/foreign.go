@@ -1,10 +1,14 @@
 package supervisor
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"meshnode/node/host/processes/procfs"
+	"meshnode/node/workers/supervisor/nodeipc"
 )
 
 // A site's program behind a launcher may be anything: Deno, Python, or a Node.js that has lost NODE_OPTIONS. It binds the port in PORT
@@ -32,10 +36,11 @@ func (s Spec) findSitePort() string {
 	return ":" + port
 }
 
-// watchSitePort looks at a worker's ports until it asks for one. Any other port may be a debugger's or a helper's.
+// watchSitePort looks at a site's worker in mode cluster until it asks for a port.
 func (p *workerProcess) watchSitePort(dead <-chan struct{}) {
 	port := p.spec.findSitePort()
-	for port != "" && !p.startup.askedForPort.Load() {
+	mayLackPort := p.spec.Site && p.spec.Mode == ModeCluster && p.spec.Port == 0
+	for (port != "" || mayLackPort) && !p.startup.askedForPort.Load() {
 		select {
 		case <-time.After(max(minBindLook, time.Since(p.started)/10)):
 		case <-p.startup.up:
@@ -44,11 +49,23 @@ func (p *workerProcess) watchSitePort(dead <-chan struct{}) {
 			return
 		}
 
-		if p.isForeign() && len(namedAddrs([]string{port}, p.ownAddrs())) > 0 {
+		if p.isForeign() && p.hasBoundItsPort(port) {
 			p.restartWith(Uncaught{IsForeign: true, Slot: p.Slot})
 			return
 		}
 	}
+}
+
+// hasBoundItsPort ignores ports that may be a debugger's or a helper's. So without PORT, as for "PORT || 8080", it takes the launcher's
+// only program to listen, and that must not be Node.js.
+func (p *workerProcess) hasBoundItsPort(port string) bool {
+	if port != "" {
+		return len(namedAddrs([]string{port}, p.ownAddrs())) > 0
+	}
+
+	program := skipLaunchers(p.PID)
+	isNode := nodeipc.IsNode(procfs.Link(fmt.Sprintf("/proc/%d/exe", program)))
+	return program != p.PID && !isNode && len(p.sup.addrsOf([]int{program})) > 0
 }
 
 // isForeign reports whether no listen call of the worker has reached the node.

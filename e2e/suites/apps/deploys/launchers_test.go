@@ -94,6 +94,17 @@ func TestDenoBehindNpmStart(t *testing.T) {
 	s.release("node", "server.js", nodeServer, "3")
 }
 
+// A script that names a port gets no PORT at first.
+func TestRuntimeWithAPortOfItsOwnBehindNpmStart(t *testing.T) {
+	const server = `Bun.serve({ port: process.env.PORT || 8080, fetch: () => new Response('{"version": "%s"}') });`
+	bun := findRuntime(t, "bun")
+	l, n := startLauncherServer(t)
+
+	newLaunchedSite(t, l, n, "shop").release(bun, "server.js", server, "1")
+	suite.Ready(t, n, 2, time.Minute)
+	suite.AwaitOutput(t, n, "its program listens on all addresses", "status")
+}
+
 // The node holds the port in PORT for the first site, so these programs end when they bind it.
 func TestOtherRuntimesBehindNpmStartBesideANodeSite(t *testing.T) {
 	deno, bun := findRuntime(t, "deno"), findRuntime(t, "bun")

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -88,7 +89,7 @@ func startRootProjects(t *testing.T) rootProjects {
 	p.add(old, "shop", "uploads/visits", 3000)
 	p.add(old, "files", reports, 3001)
 	p.add(old, "same", "uploads/visits", 3003)
-	p.folders["plain"] = fixture.WriteFiles(t, map[string]string{"server.js": fmt.Sprintf(rootSite, reports, 3004)})
+	p.folders["plain"] = fixture.WriteFiles(t, map[string]string{"server.js": fmt.Sprintf(rootSite, os.DevNull, 3004)})
 	p.deploy(old, "plain", 0, "-name", "plain", "-total", "1", "-host", "plain.example.com", "server.js")
 
 	err := n.Stop(time.Minute)
@@ -143,6 +144,12 @@ func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
 	p.change("plain")
 	p.deploy(now, "plain", 0, "-name", "plain", "server.js")
 	p.expect("plain", 3004, "/", "root")
+
+	t.Log("a change of mind")
+	project.ExpectText(t, p.deploy(now, "plain", 0, "-name", "plain", "-isolate", "server.js"), "add -user ''", "add -no-own-port")
+	p.deploy(now, "plain", 0, "-name", "plain", "-isolate", "-user", "", "-no-own-port", "server.js")
+	p.expect("plain", 80, "/", "mn-plain")
+	p.expect("plain", 3004, "/", "")
 
 	t.Log("a new project, and a new host")
 	p.add(now, "blog", "uploads/visits", 3002)

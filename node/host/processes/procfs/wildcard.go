@@ -1,12 +1,10 @@
 package procfs
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // Wildcards holds the ports of TCP sockets that listen on all addresses, by inode.
@@ -28,19 +26,18 @@ func readWildcards(folder string) Wildcards {
 
 // Search limits for HeldBy. Programs open their listeners at startup, so these have low descriptor numbers.
 const (
-	maxChildren    = 8
+	maxProcesses   = 16
 	maxDescriptors = 256
 )
 
-// HeldBy returns the ports held by a process or its children. Children are included because the process may be a shell.
+// HeldBy returns the ports held by a process or its descendants, because it may be a shell or a launcher such as npm.
 func (w Wildcards) HeldBy(pid int) (ports []uint16) {
 	if len(w) == 0 {
 		return nil
 	}
-	list, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)) // the process may have ended
-	children := strings.Fields(string(list))
-	for _, process := range append(children[:min(len(children), maxChildren)], strconv.Itoa(pid)) {
-		dir, err := os.Open(filepath.Join("/proc", process, "fd"))
+	tree := ListTree(pid)
+	for _, process := range tree[:min(len(tree), maxProcesses)] {
+		dir, err := os.Open(filepath.Join("/proc", strconv.Itoa(process), "fd"))
 		if err != nil {
 			continue
 		}
