@@ -41,17 +41,24 @@ func (a *App) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	return nil
 }
 
-// WithEncodingOf drops the list that a client has sent, and keeps the bytes of the stored app if its fields are the same. Another version
-// might read a list with repeated entries differently, and find a preview's mark missing.
+// WithEncodingOf drops the list that a client has sent, unless it has exactly the entries of the app's fields. Another version might read
+// a list with repeated entries differently, and find a preview's mark missing. The stored app's bytes then stay if its fields are the same.
 func (a App) WithEncodingOf(stored App) App {
-	a.Process.AsRead = stored.Process.AsRead
+	if !a.Saved.encode().hasSame(a.Process.AsRead) {
+		a.Process.AsRead = stored.Process.AsRead
+	}
 	return a
+}
+
+// hasSame ignores the order.
+func (list entries) hasSame(other entries) bool {
+	return slices.Equal(slices.Sorted(slices.Values(list)), slices.Sorted(slices.Values(other)))
 }
 
 // hasSameSettings ignores the marks, and the order of lists.
 func (s Saved) hasSameSettings(other Saved) bool {
 	s.Marks = other.Marks
-	return slices.Equal(slices.Sorted(slices.Values(s.encode())), slices.Sorted(slices.Values(other.encode())))
+	return s.encode().hasSame(other.encode())
 }
 
 func (s Saved) validate() error { return validateList("process.typed", s.encode()) }

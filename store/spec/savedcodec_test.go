@@ -67,9 +67,12 @@ func TestEntriesKeepTheirBytesUntilTheyChange(t *testing.T) {
 	}
 }
 
-func TestListOfAClientIsNotStored(t *testing.T) {
+func TestAmbiguousListOfAClientIsNotStored(t *testing.T) {
 	sent := decodeApp(t, `["preview=","preview=preview.0123456789ab"]`)
 	equal(t, "a new app", encodeEntries(t, sent.WithEncodingOf(App{})), `["preview=preview.0123456789ab"]`)
+
+	const restored = `["deployed=true","stage=qa"]`
+	equal(t, "a snapshot's app", encodeEntries(t, decodeApp(t, restored).WithEncodingOf(App{})), restored)
 
 	stored := decodeApp(t, releasedEntries)
 	equal(t, "an unchanged app", encodeEntries(t, stored.WithSaved(stored.Saved).WithEncodingOf(stored)), releasedEntries)

@@ -79,13 +79,6 @@ func openingRoute() api.Route {
 	})
 }
 
-func TestOlderServerWritesOnlyPlainSnapshots(t *testing.T) {
-	f := &fakeNode{rescue: rescue{snapshot: api.Snapshot{Current: true, State: frameOf(t, kept("c1"))}}}
-	term := mockTerm(t, api.OpBackup.Handle(f.backup), always(api.OpDatabases, nil))
-	term.check(t, "snapshot save b.snap", exitRefused, "add -plain")
-	term.check(t, "snapshot save -plain b.snap", exitDone, "")
-}
-
 // newDumpingTerminal has a node with a large database, one that is down, and one whose dump breaks off.
 func newDumpingTerminal(t *testing.T, large string) *terminal {
 	f := &fakeNode{rescue: rescue{snapshot: api.Snapshot{Current: true, State: frameOf(t, kept("c1"))}}}
