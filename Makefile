@@ -47,7 +47,7 @@ foldersWith = $(filter-out $(SUITES) ./e2e/long/%,$(sort $(patsubst %/,./%,$(dir
 TESTED = $(call foldersWith,^func (Test|Fuzz)[A-Z]|^func Example)
 
 # slowestFirst keeps a slow package from running alone at the end. They mostly wait, so those that compute are next.
-SLOWEST := ./node/workers/supervisor ./e2e/suites/usage/smoke ./balancer/web ./node/traffic/dataplane/certs ./balancer/tcp ./mesh ./cmd/meshnode/cli
+SLOWEST := ./node/databases ./node/workers/supervisor ./e2e/suites/usage/smoke ./balancer/web ./node/traffic/dataplane/certs ./balancer/tcp ./mesh ./cmd/meshnode/cli
 slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 
 # Tests cannot fetch modules from their namespaces, and what they share is built only once.
