@@ -66,7 +66,7 @@ func readSecretFile(path string) (map[string]string, error) {
 	if len(content) > secrets.MaxEnvFileBytes {
 		return nil, fmt.Errorf("the file is larger than %d KiB", secrets.MaxEnvFileBytes>>10)
 	}
-	variables, err := decodeVariables(bytes.TrimSpace(plaintext.ToUTF8(content)))
+	variables, err := decodeVariables(plaintext.ToUTF8(content))
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +77,8 @@ func readSecretFile(path string) (map[string]string, error) {
 }
 
 func decodeVariables(content []byte) (variables map[string]string, err error) {
-	if !bytes.HasPrefix(content, []byte("{")) {
-		return secrets.DecodeEnvFile(content), nil
+	if !bytes.HasPrefix(bytes.TrimSpace(content), []byte("{")) {
+		return secrets.DecodeEnvFile(content)
 	}
 	err = json.Unmarshal(content, &variables)
 	if err != nil {

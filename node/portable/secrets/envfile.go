@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"fmt"
 	"io"
 	"maps"
 	"path"
@@ -16,9 +17,19 @@ import (
 // MaxEnvFileBytes limits what is read of a file with variables or settings.
 const MaxEnvFileBytes = 256 << 10
 
-// envLineRE matches a variable as the dotenv package reads it. A quoted value may span lines.
+// envLineRE matches a variable as the dotenv package reads it. A quoted value may span lines. A quote that is followed by more than a
+// comment does not end it: the value is then the rest of its line. No Go library agrees with dotenv there, or leaves $NAME alone.
 var envLineRE = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)(?:[ \t]*=|:[ \t])[ \t]*` +
-	`("(?:\\"|[^"])*"|'[^']*'|` + "`[^`]*`" + `|[^#\r\n]*)[^\r\n]*`)
+	`(` + matchQuoted(`"`) + `|` + matchQuoted(`'`) + `|` + matchQuoted("`") + `|[^#\n]*)[ \t]*(?:#.*)?$`)
+
+const quotes = "\"'`"
+
+func matchQuoted(quote string) string { return strings.ReplaceAll(`Q(?:\\Q|[^Q])*Q`, "Q", quote) }
+
+// readText returns a file as UTF-8, with line feeds as its line ends.
+func readText(content []byte) string {
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(plaintext.ToUTF8(content)))
+}
 
 // IsEnvFile reports whether a program with this command line may load a file of its release as variables in production.
 func IsEnvFile(name string, command []string) bool {
@@ -53,33 +64,61 @@ func isInPackage(name string) bool { return strings.Contains("/"+name, "/node_mo
 // ParseEnvFile returns the variables of a file. It expands no reference.
 func ParseEnvFile(content []byte) map[string]string {
 	variables := make(map[string]string)
-	for _, match := range envLineRE.FindAllStringSubmatch(string(plaintext.ToUTF8(content)), -1) {
-		value := strings.TrimSpace(match[2])
-		if len(value) >= 2 && strings.ContainsAny(value[:1], "\"'`") && value[0] == value[len(value)-1] {
-			value = value[1 : len(value)-1]
-		}
-		variables[match[1]] = value
+	for _, match := range envLineRE.FindAllStringSubmatch(readText(content), -1) {
+		variables[match[1]], _ = unquote(match[2])
 	}
 	return variables
 }
 
-// DecodeEnvFile is ParseEnvFile with the line breaks that dotenv makes of \n and \r between double quotes.
-func DecodeEnvFile(content []byte) map[string]string {
-	variables := ParseEnvFile(content)
-	breaks := strings.NewReplacer(`\n`, "\n", `\r`, "\r")
-	for name, line := range FindEnvLines(content) {
-		written := envLineRE.FindStringSubmatch(line)[2]
-		if strings.HasPrefix(written, `"`) {
-			variables[name] = breaks.Replace(variables[name])
-		}
+// unquote returns a value without its quotes. isWhole is false if its first quote is never closed.
+func unquote(written string) (value string, isWhole bool) {
+	value = strings.TrimSpace(written)
+	if value == "" || !strings.ContainsAny(value[:1], quotes) {
+		return value, true
 	}
-	return variables
+	if len(value) < 2 || value[0] != value[len(value)-1] {
+		return value, false
+	}
+	return value[1 : len(value)-1], true
+}
+
+// DecodeEnvFile is ParseEnvFile with the line breaks that dotenv makes of \n and \r between double quotes. It refuses a file of which
+// dotenv would skip or cut a part. Its errors quote no value.
+func DecodeEnvFile(content []byte) (map[string]string, error) {
+	text := readText(content)
+	variables := make(map[string]string)
+	for _, match := range envLineRE.FindAllStringSubmatch(text, -1) {
+		name, written := match[1], match[2]
+		value, isWhole := unquote(written)
+		if !isWhole {
+			return nil, fmt.Errorf("the quote in the value of %s is not closed; put the value between quotes of a kind that it lacks", name)
+		}
+
+		if strings.HasPrefix(written, `"`) {
+			value = strings.NewReplacer(`\n`, "\n", `\r`, "\r").Replace(value)
+		}
+		variables[name] = value
+	}
+
+	if line := findStrayLine(text); line > 0 && len(variables) > 0 { // a file without any is of another kind
+		return nil, fmt.Errorf("line %d is no variable; write NAME=value, and put a value of several lines between quotes", line)
+	}
+	return variables, nil
+}
+
+// findStrayLine returns the number of the first line that belongs to no variable and is no comment, or 0.
+func findStrayLine(text string) int {
+	rest := envLineRE.ReplaceAllStringFunc(text, func(lines string) string { return strings.Repeat("\n", strings.Count(lines, "\n")) })
+	return 1 + slices.IndexFunc(strings.Split(rest, "\n"), func(line string) bool {
+		line = strings.TrimSpace(line)
+		return line != "" && line[0] != '#'
+	})
 }
 
 // FindEnvLines returns the text of each variable's line in a file, by name.
 func FindEnvLines(content []byte) map[string]string {
 	lines := make(map[string]string)
-	for _, match := range envLineRE.FindAllStringSubmatch(string(plaintext.ToUTF8(content)), -1) {
+	for _, match := range envLineRE.FindAllStringSubmatch(readText(content), -1) {
 		lines[match[1]] = match[0]
 	}
 	return lines
@@ -87,7 +126,7 @@ func FindEnvLines(content []byte) map[string]string {
 
 // ReplaceEnvLines returns a file with the lines of some variables replaced. An empty line removes the variable.
 func ReplaceEnvLines(content []byte, lines map[string]string) []byte {
-	return envLineRE.ReplaceAllFunc(plaintext.ToUTF8(content), func(line []byte) []byte {
+	return envLineRE.ReplaceAllFunc([]byte(readText(content)), func(line []byte) []byte {
 		replacement, isReplaced := lines[string(envLineRE.FindSubmatch(line)[1])]
 		if !isReplaced {
 			return line

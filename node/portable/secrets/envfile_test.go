@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"maps"
+	"strings"
 	"testing"
 )
 
@@ -13,6 +14,34 @@ func TestEnvFileIsParsed(t *testing.T) {
 		got := ParseEnvFile([]byte(prefix + sampleEnvFile))
 		if !maps.Equal(got, want) {
 			t.Errorf("got %q", got)
+		}
+	}
+}
+
+// The values are those of dotenv 18.
+func TestEnvFileIsReadAsDotenvReadsIt(t *testing.T) {
+	lines := []string{`ACCOUNT="{"id":"shop","key":"k1"}"`, `PASSWORD='it's-long'`, `PEM="first`, `second" # a comment`,
+		`BREAK="a\nb"`, `RAW='a\nb $HOME'`, "TICK=`a'b\"c#d`", "PLAIN=a#b"}
+	want := map[string]string{"ACCOUNT": `{"id":"shop","key":"k1"}`, "PASSWORD": "it's-long", "PEM": "first\nsecond",
+		"BREAK": "a\nb", "RAW": `a\nb $HOME`, "TICK": `a'b"c#d`, "PLAIN": "a"}
+
+	for _, lineEnd := range []string{"\n", "\r\n", "\r"} {
+		got, err := DecodeEnvFile([]byte(strings.Join(lines, lineEnd)))
+		if err != nil || !maps.Equal(got, want) {
+			t.Errorf("with %q: got %q, %v", lineEnd, got, err)
+		}
+	}
+}
+
+func TestEnvFileThatWouldLoseAPartIsRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		`A="{"id":"hidden#1"}"`:                  "value of A",
+		"A=1\nB='hidden\n":                       "value of B",
+		"\nA=\"1\n2\"\nKEY=BEGIN\nhidden+/\nEND": "line 5 ",
+	} {
+		_, err := DecodeEnvFile([]byte(text))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hidden") {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
 }
