@@ -390,7 +390,8 @@ func (f *fakeNode) tend(_ context.Context, _ api.Request, o api.Order) ([]api.Or
 func (f *fakeNode) routes() []api.Route {
 	return []api.Route{
 		api.OpStatus.Handle(f.statusNow), api.OpWorkers.Handle(f.workersOf), api.OpExplain.Handle(f.explain),
-		always(api.OpCheckData, nil), api.OpDescribe.Handle(f.describe), api.OpProgress.Handle(f.progressOf), api.OpLogs.Handle(f.logs),
+		always(api.OpCheckData, nil), always(api.OpMatchProduction, api.KeptAnswer{}),
+		api.OpDescribe.Handle(f.describe), api.OpProgress.Handle(f.progressOf), api.OpLogs.Handle(f.logs),
 		api.OpLeave.Handle(f.leave), api.OpForceLeave.Handle(f.forceLeave), api.OpSet.Handle(f.set), api.OpSendOrder.Handle(f.tend),
 		api.OpReleases.Handle(f.releasesOf), api.OpRollback.Handle(f.rollback),
 		api.OpStart.Handle(f.start), api.OpReload.Handle(f.reload), api.OpStop.Handle(f.stop), api.OpDelete.Handle(f.delete),
