@@ -99,9 +99,9 @@ matching = ^($(subst $() ,|,$(strip $(1))))\b
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
 SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/suites/apps/tenants
 
-# These models live among concurrent tests. They take ten minutes with the race detector, so test-models runs them instead.
-MODELS := ^Test(BackupsSurviveFourHundredDays|AWeekOfVersionsStays|OnlyChangesTravel)
-MODELLED := ./node/databases ./node/copies/hourly
+# These models live among concurrent tests. They take many minutes with the race detector, so test-models runs them instead.
+MODELS := ^Test(BackupsSurviveFourHundredDays|AWeekOfVersionsStays|OnlyChangesTravel|ChangedInputIsNeverCurrent|MillionPathsFit|OptionsPersist)
+MODELLED := ./node/databases ./node/copies/hourly ./cmd/meshnode/deploy/release ./balancer/stats ./cmd/meshnode/cli
 
 # The race detector has nothing to watch in a package without goroutines and locks, nor in e2e/suites/usage/smoke and e2e/arch.
 CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/suites/usage/smoke ./e2e/arch,$(filter $(TESTED), \

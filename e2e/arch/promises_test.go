@@ -46,11 +46,11 @@ func checkPromiseTests(tree *sourceTree, folders map[string][]string, promise pr
 	if len(promise.EachChange) == 0 {
 		problems = append(problems, "the promise has no test in CI")
 	}
-	for _, name := range slices.Concat(promise.EachChange, promise.FullSize) {
+	for _, name := range slices.Concat(promise.EachChange, promise.TestAll, promise.FullSize) {
 		switch found := folders[name]; {
 		case len(found) != 1:
 			problems = append(problems, fmt.Sprintf("%s must name one test, and is in %d folders", name, len(found)))
-		case slices.Contains(promise.EachChange, name) && !runsInCI(tree, found[0], name):
+		case !slices.Contains(promise.FullSize, name) && !runsAtUsualSize(tree, found[0], name):
 			problems = append(problems, fmt.Sprintf("%s does not run in CI; name it after %q", name, promises.FullSizeMark))
 		}
 	}
@@ -67,8 +67,8 @@ func listTestFolders(tree *sourceTree) map[string][]string {
 	return folders
 }
 
-// runsInCI relies on .ci/run, which fails if a test is skipped that its list does not allow.
-func runsInCI(tree *sourceTree, folder, name string) bool {
+// runsAtUsualSize relies on make test-all, which fails if a test is skipped that its list does not allow.
+func runsAtUsualSize(tree *sourceTree, folder, name string) bool {
 	for line := range strings.Lines(tree.files[allowedSkips]) {
 		fields := strings.Fields(line)
 		if len(fields) > 1 && fields[0] == folder && strings.TrimSuffix(fields[1], "/*") == name {
@@ -100,6 +100,8 @@ func TestPromiseWithoutItsTestIsFound(t *testing.T) {
 		"`TestShort`, `TestGone`":            "TestGone must name one test",
 		"`TestShort`; full size: `TestGone`": "TestGone must name one test",
 		"full size: `TestLong`":              "no test in CI",
+		"test-all: `TestShort`":              "no test in CI",
+		"`TestShort`; test-all: `TestLong`":  "TestLong does not run in CI",
 		"":                                   "no test in CI",
 		"`TestLong`":                         "TestLong does not run in CI",
 		"`TestSkipped`":                      "TestSkipped does not run in CI",

@@ -8,7 +8,8 @@ import (
 const (
 	// Page is the path of the table from the module's root.
 	Page = "docs/guarantees.md"
-	// FullSizeMark separates a row's tests that run in CI from those that run in rotation.
+	// TestAllMark begins a row's tests that are too slow for CI, and FullSizeMark those that run in rotation.
+	TestAllMark  = "test-all:"
 	FullSizeMark = "full size:"
 )
 
@@ -18,6 +19,7 @@ var testName = regexp.MustCompile("`(Test\\w+)`")
 type Promise struct {
 	Line       int
 	EachChange []string // the tests that run for every change
+	TestAll    []string // the tests that run only in make test-all
 	FullSize   []string // the tests that run only in rotation
 }
 
@@ -33,8 +35,10 @@ func Parse(text string) []Promise {
 		if !strings.HasPrefix(line, "|") || isHeading {
 			continue
 		}
-		eachChange, fullSize, _ := strings.Cut(cells[len(cells)-1], FullSizeMark)
-		all = append(all, Promise{Line: i + 1, EachChange: listTests(eachChange), FullSize: listTests(fullSize)})
+		usualSize, fullSize, _ := strings.Cut(cells[len(cells)-1], FullSizeMark)
+		eachChange, testAll, _ := strings.Cut(usualSize, TestAllMark)
+		all = append(all, Promise{Line: i + 1, EachChange: listTests(eachChange), TestAll: listTests(testAll),
+			FullSize: listTests(fullSize)})
 	}
 	return all
 }
