@@ -127,9 +127,9 @@ test-timed:
 test-slow:
 	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
 
-# The other tests of those packages take seconds, so the gate has them.
+# The short tests of those packages, for the gate. test-promises runs the goals.
 test-brief:
-	@$(call runPackages,$(PLAIN) test -short,$(SIMULATIONS))
+	@$(call runPackages,$(PLAIN) test -short -skip MeetTheirGoals,$(SIMULATIONS))
 
 test-models:
 	@$(call runPackages,$(PLAIN) test -run '$(MODELS)',$(MODELLED))

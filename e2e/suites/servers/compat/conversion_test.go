@@ -98,6 +98,7 @@ func startRootProjects(t *testing.T) rootProjects {
 	}
 	n.Program = ""
 	n.Restart()
+	n.Voters(30*time.Second, 1, 1)
 	return p
 }
 
@@ -107,6 +108,7 @@ func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
 	p, now := startRootProjects(t), lab.Binary(t)
 	n := p.n
 	p.expect("shop", 80, "/", "root") // still by plain HTTP
+	project.ExpectText(t, n.Run("doctor"), "shop: its own port :3000 is open", "apps can read the cluster key")
 
 	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".env"), "KEY=fresh\n")
 	p.change("shop")

@@ -84,12 +84,13 @@ var testedElsewhere = map[string][]string{
 
 	"TestSnapshotIsCompleteAndShowsNothing": {"meshnode snapshot decrypt backup.snap ..."},
 
-	"TestRedisSurvivesItsServer":          {"meshnode server reboot"},
-	"TestRunPutsItsAppOnce":               {"meshnode run server.js"},
-	"TestSmallThirdServer":                {"meshnode -no-workers -join 10.0.0.1:7946"},
-	"TestReleaseGetsTheNodeThatItAsksFor": {"meshnode set node_mirror=https://mirror.example.com/node"},
-	"TestCallsThatTheKernelLacks":         {"meshnode kill"},
-	"TestServersLeaveByName":              {"meshnode leave <server>"},
+	"TestRedisSurvivesItsServer":           {"meshnode server reboot"},
+	"TestOldProjectsStopOnceAtTheirDeploy": {"meshnode deploy -isolate"},
+	"TestRunPutsItsAppOnce":                {"meshnode run server.js"},
+	"TestSmallThirdServer":                 {"meshnode -no-workers -join 10.0.0.1:7946"},
+	"TestReleaseGetsTheNodeThatItAsksFor":  {"meshnode set node_mirror=https://mirror.example.com/node"},
+	"TestCallsThatTheKernelLacks":          {"meshnode kill"},
+	"TestServersLeaveByName":               {"meshnode leave <server>"},
 }
 
 // findEntry returns the entry of testedElsewhere for a command, or "". An entry that ends with " ..." leaves out further flags.

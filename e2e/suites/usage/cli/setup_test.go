@@ -50,7 +50,8 @@ func TestSetupFailsWithoutItsDownloads(t *testing.T) {
 func linkSetupIntoEmptyClone(t *testing.T) string {
 	t.Helper()
 	clone := t.TempDir()
-	for _, folder := range []string{".ci", "e2e/apps", "e2e/bench", "e2e/lab/machines", "e2e/suites/apps/nextjs/testdata/shop"} {
+	for _, folder := range []string{".ci", "e2e/apps", "e2e/bench", "e2e/lab/machines", "e2e/suites/apps/nextjs/testdata/shop",
+		"e2e/suites/apps/deploys/testdata/runtimes"} {
 		if err := os.MkdirAll(filepath.Join(clone, folder), 0o750); err != nil {
 			t.Fatal(err)
 		}
