@@ -127,9 +127,9 @@ test-timed:
 test-slow:
 	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
 
-# The short tests of those packages, for the gate. test-promises runs the goals.
+# The short tests of those packages, for the gate. Of the balancer's simulations, test-promises runs the goals.
 test-brief:
-	@$(call runPackages,$(PLAIN) test -short -skip MeetTheirGoals,$(SIMULATIONS))
+	@$(call runPackages,$(PLAIN) test -short,$(filter-out ./balancer/sim%,$(SIMULATIONS)))
 
 test-models:
 	@$(call runPackages,$(PLAIN) test -run '$(MODELS)',$(MODELLED))
