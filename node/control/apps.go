@@ -99,7 +99,9 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	}
 	checkedBundles := make(map[string]bool)
 	noFiles := c.lacksRestoredFiles(ctx, r, checkedBundles)
-	r.App.Stopped = r.App.Stopped || noFiles
+	if noFiles && !r.App.Stopped {
+		r.App.Stopped, r.App.IsRemoved = true, true
+	}
 	var notes []string
 	if r.Restored == nil {
 		r.App, notes = c.restoreSecrets(ctx, r.App, r.App.ProjectName())
@@ -282,6 +284,7 @@ func releaseOrder(configured, requested spec.Order) spec.Order {
 
 func (c *appController) handleStop(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
 	return c.updateApp(ctx, r.App, func(a *spec.App) (bool, error) {
+		a.IsRemoved = a.HasLeftItsFile()
 		a.Stopped = true
 		return false, nil
 	})
@@ -340,12 +343,6 @@ func parseWorkerCount(current int, target string) (int, error) {
 			spec.MaxWorkers)
 	}
 	return n, nil
-}
-
-// handleUnchangedSecrets lists the secrets whose stored value matches the request, so that clients can detect a no-op change.
-func (c *appController) handleUnchangedSecrets(_ context.Context, r api.Request, in api.KeptRequest) (api.KeptAnswer, error) {
-	app := c.cluster.State().Apps.Get(r.App)
-	return api.KeptAnswer{Names: append(c.keys.Kept(app, in.Values), passwords.ListUnchanged(app, in.Values)...)}, nil
 }
 
 // checkTrustedProxies refuses settings that would let any client claim an address.

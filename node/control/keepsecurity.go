@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/portable/api"
 	"meshnode/node/portable/secrets"
 	"meshnode/node/traffic/dataplane/rules"
 	"meshnode/node/workers/assets"
@@ -16,40 +17,58 @@ import (
 
 // A rollback takes back code, not security: the older values may have been replaced because they had leaked.
 
-// keepSecurity returns the app of a rollback with the credentials and guards of current, and the names of what it has kept.
-// The undoing of a change of settings restores all of them.
-func (c *appController) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (
-	_ spec.App, kept []string, err error) {
+// keepSecurity returns the app of a rollback with the credentials and guards of current, and notes on what it has kept.
+// The undoing of a change of settings restores them, except for a secret that the change has removed.
+func (c *appController) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (spec.App, []string, error) {
+	if withOldSecrets {
+		app, err := c.adoptBundledFiles(ctx, restored, current)
+		return app, nil, err
+	}
+
+	restored, notes := dropRemovedSecrets(restored, current)
 	if restored.Bundle.Name == current.Bundle.Name && !current.Marks.IsDeploy {
-		return restored, nil, nil
+		return restored, notes, nil
 	}
-	restored, err = c.adoptBundledFiles(ctx, restored, current)
-	if err != nil || withOldSecrets {
-		return restored, nil, err
-	}
+
 	app, kept, err := c.keepCredentials(restored.Clone(), current)
 	if err != nil {
 		return restored, nil, err
 	}
 	if current.Web.IsHTTP() && app.Web.IsHTTP() {
 		app.Web = rules.KeepGuards(app.Web, current.Clone().Web)
-		app = keepSetting(app, spec.CallersOverride, current)
+		app = app.WithSettingOf(spec.CallersOverride, current)
 	}
+
 	before, after := guardFingerprints(restored), guardFingerprints(app)
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if before[name] != after[name] {
 			kept = append(kept, name)
 		}
 	}
-	return app, kept, nil
+	if len(kept) > 0 {
+		notes = append(notes, app.Name+" keeps its current "+strings.Join(kept, ", ")+oldSecretsRemedy)
+	}
+	return app, notes, nil
 }
 
-// keepSetting gives app a setting of current, which is an override if it is one there.
-func keepSetting(app spec.App, key string, current spec.App) spec.App {
-	return app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides, key))
+const oldSecretsRemedy = "; a rollback with -old-secrets restores the former values"
+
+// dropRemovedSecrets spares the password of a file server, which is a guard.
+func dropRemovedSecrets(app, current spec.App) (_ spec.App, notes []string) {
+	var dropped []string
+	for _, name := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
+		if !current.HasVariable(name) && name != spec.BasicAuthPassword {
+			app = app.WithSettingOf(spec.VariableOverride+name, current)
+			dropped = append(dropped, name)
+		}
+	}
+	if len(dropped) == 0 {
+		return app, nil
+	}
+	return app, []string{app.Name + " stays without its removed " + strings.Join(dropped, ", ") + oldSecretsRemedy}
 }
 
-// adoptBundledFiles makes secrets of the env files that an older release has among its files, if they are secrets now.
+// adoptBundledFiles makes secrets of the files that an older release has among its files, if they are secrets now.
 func (c *appController) adoptBundledFiles(ctx context.Context, restored, current spec.App) (spec.App, error) {
 	isWanted := func(name string) bool {
 		key := spec.SecretFilePrefix + name
@@ -67,7 +86,7 @@ func (c *appController) adoptBundledFiles(ctx context.Context, restored, current
 		restored.Process.SecretEnv = make(map[string]string)
 	}
 	for name, content := range files {
-		restored.Process.SecretEnv[spec.SecretFilePrefix+name] = string(content)
+		restored.Process.SecretEnv[spec.SecretFilePrefix+name] = secrets.EncodeFile(content)
 	}
 	return c.keys.SealSecrets(restored, spec.App{})
 }
@@ -84,25 +103,26 @@ func keepLogins(app, current spec.App, kept []string) (spec.App, []string) {
 			continue
 		}
 		if slices.ContainsFunc(kept, func(credential string) bool { return strings.HasPrefix(credential, match[1]) }) {
-			app = keepSetting(app, spec.VariableOverride+name, current)
+			app = app.WithSettingOf(spec.VariableOverride+name, current)
 			kept = append(kept, name)
 		}
 	}
 	return app, kept
 }
 
-// keepCredentials gives app the secrets of current, and its plain variables that are credentials. Those that only app has stay.
+// keepCredentials gives app the secrets of current, and its plain variables that are credentials.
 func (c *appController) keepCredentials(app, current spec.App) (_ spec.App, kept []string, err error) {
 	opened, err := c.keys.Secrets(current)
 	if err != nil {
-		return app, nil, nil //nolint:nilerr // the rollback may be what repairs a secret that does not open
+		return app, nil, api.Errorf(api.CodeConflict, "to go back to the former secrets too, add -old-secrets",
+			"nothing was changed: in %s, %v", current.Name, err)
 	}
 	source := current
 	source.Process.SecretEnv = secrets.ParseEnviron(opened)
 	former, _ := c.keys.Secrets(app) // one that does not open is replaced
 	values := secrets.ParseEnviron(former)
 	maps.Copy(values, app.Env)
-	names := slices.Collect(maps.Keys(source.Process.SecretEnv))
+	names := slices.Concat(slices.Collect(maps.Keys(source.Process.SecretEnv)), app.SecretVariables())
 	for _, credential := range secrets.ListCredentials(current.Env, nil) {
 		names = append(names, credential.Name)
 	}
@@ -112,15 +132,12 @@ func (c *appController) keepCredentials(app, current spec.App) (_ spec.App, kept
 		if !isSecret {
 			value = source.Env[name]
 		}
-		if spec.IsSecretFile(name) {
-			source.Process.SecretEnv[name] = secrets.AddMissingLines(value, old)
-		}
-		if (hadIt && old == value) ||
-			(!hadIt && !isSecret) ||
-			(name == spec.BasicAuthPassword && !app.IsFileServer()) {
+		isSame := hadIt && old == value
+		isFormerGuard := name == spec.BasicAuthPassword && (!app.IsFileServer() || !current.HasVariable(name))
+		if isSame || isFormerGuard || (!hadIt && !isSecret) {
 			continue
 		}
-		app = keepSetting(app, spec.VariableOverride+name, source)
+		app = app.WithSettingOf(spec.VariableOverride+name, source)
 		kept = append(kept, name)
 	}
 	app, kept = keepLogins(app, current, kept)
@@ -140,19 +157,12 @@ func (c *appController) keepProjectSecurity(ctx context.Context, wanted []deploy
 		if successor, exists := state.Apps.Lookup(current.ReplacedBy); exists && !w.App.Stopped {
 			current = successor
 		}
-		var kept []string
-		wanted[i].App, kept, err = c.keepSecurity(ctx, w.App, current, withOldSecrets)
+		var more []string
+		wanted[i].App, more, err = c.keepSecurity(ctx, w.App, current, withOldSecrets)
 		if err != nil {
 			return nil, err
 		}
-		notes = append(notes, describeKept(w.App.Name, kept)...)
+		notes = append(notes, more...)
 	}
 	return notes, nil
-}
-
-func describeKept(app string, kept []string) []string {
-	if len(kept) == 0 {
-		return nil
-	}
-	return []string{app + " keeps its current " + strings.Join(kept, ", ") + "; a rollback with -old-secrets restores the former values"}
 }

@@ -93,6 +93,7 @@ func keysOf(all []spec.Difference) (out []string) {
 		switch key := d.Key; {
 		case key == "bundle.name":
 			out = append(out, "files")
+		case strings.HasPrefix(key, "brought"): // no setting
 		case !strings.HasPrefix(key, "bundle.") || key == "bundle.shared_paths": // the rest tells of them
 			out = append(out, key)
 		}
@@ -161,9 +162,9 @@ func (c *appController) goBack(ctx context.Context, name string, in api.Rollback
 
 // restoreRelease makes an app's past release its next one.
 func (c *appController) restoreRelease(ctx context.Context, past spec.App, withOldSecrets bool) (api.Change, error) {
-	var kept []string
+	var notes []string
 	restore := func(current spec.App) (app spec.App, err error) {
-		app, kept, err = c.keepSecurity(ctx, deployment.RestoreRelease(past, current), current, withOldSecrets)
+		app, notes, err = c.keepSecurity(ctx, deployment.RestoreRelease(past, current), current, withOldSecrets)
 		return app, err
 	}
 	state := c.cluster.State()
@@ -182,7 +183,7 @@ func (c *appController) restoreRelease(ctx context.Context, past spec.App, withO
 		return changed, err
 	}
 	c.everywhere(ctx, changed)
-	changed.Notes = describeKept(past.Name, kept)
+	changed.Notes = notes
 	return changed, nil
 }
 

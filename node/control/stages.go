@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/cluster/deployment"
 	"meshnode/node/databases"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/secrets"
@@ -162,7 +163,9 @@ func (c *credentialChecker) checkDeploymentCredentials(ctx context.Context, d sp
 // OpenBuildSecrets returns the secret variables for the build of an app, as NAME=value.
 func (c *Control) OpenBuildSecrets(ctx context.Context, app spec.App, checksStage bool) ([]string, error) {
 	app, _ = c.apps.restoreSecrets(ctx, app, app.ProjectName())
-	app, err := c.keys.SealSecrets(app, c.cluster.State().Apps.Get(app.Name)) // that fills in the stored ones
+	old := c.cluster.State().Apps.Get(app.Name)
+	app = c.keys.Inherit(app, old, spec.App{}, deployment.ListSiblings(c.cluster.State(), app.ProjectName()))
+	app, err := c.keys.SealSecrets(app, old) // that fills in the stored ones
 	if err != nil {
 		return nil, err
 	}

@@ -181,6 +181,7 @@ func (m *Manager) filterProjects(ctx context.Context, _ api.Request, in api.None
 // newModel also drops a command that has the URL of a database among its arguments.
 func newModel(app spec.App) spec.App {
 	model := app.AsPreviewModel()
+	model.Process.Environment = app.Process.Environment // the client reads the app file as production does, to compare
 	model.Command = slices.DeleteFunc(model.Command, func(arg string) bool { return len(secrets.ListRemoteURLs("args", arg)) > 0 })
 	return model
 }

@@ -104,7 +104,8 @@ func (m *Manager) handleList(ctx context.Context, _ api.Request, _ api.None) ([]
 
 func (m *Manager) describe(state *spec.Cluster, r record) (api.Preview, error) {
 	given, err := m.findSettings(state, r.Of)
-	out := api.Preview{Preview: r.Preview, Deployed: r.Deployed, Expires: r.Expires, URLs: []string{}, Secrets: given.listNames()}
+	out := api.Preview{Preview: r.Preview, Deployed: r.Deployed, Expires: r.Expires, URLs: []string{}, Secrets: given.listNames(),
+		Shared: given.Shared}
 	for _, app := range state.AppsOf(r.Project) {
 		if app.Stopped {
 			continue

@@ -58,6 +58,11 @@ func (m *Manager) checkSettings(ctx context.Context, in api.PreviewSettingsReque
 			return api.Errorf(api.CodeInvalid, "give the value itself", "%s cannot have that value", name)
 		}
 	}
+	for _, name := range in.Shared {
+		if name == "" || len(name) > spec.MaxSecretName {
+			return api.Errorf(api.CodeInvalid, "give the name of a variable, or a path", "%.64q cannot be shared", name)
+		}
+	}
 	common, err := m.opts.MatchProduction(ctx, in.Of, in.Secrets)
 	if err != nil {
 		return err
@@ -77,16 +82,14 @@ func (s settings) with(in api.PreviewSettingsRequest) settings {
 	for _, name := range in.Removed {
 		delete(secrets, name)
 	}
-	var shared []string
-	for _, name := range slices.Sorted(maps.Keys(secrets)) {
-		_, isNew := in.Secrets[name]
-		wasShared := slices.Contains(s.Shared, name) && !isNew
-		if wasShared || slices.Contains(in.Shared, name) {
-			shared = append(shared, name)
-		}
-	}
 	s.Secrets = secrets
-	s.Shared = shared
+
+	// A new value of a secret has to be shared anew.
+	shared := slices.DeleteFunc(slices.Clone(s.Shared), func(name string) bool {
+		_, isNew := in.Secrets[name]
+		return isNew || slices.Contains(in.Removed, name)
+	})
+	s.Shared = spec.UpdateSharedEnv(shared, in.Shared)
 	if in.IsPublic != nil {
 		s.IsPublic = *in.IsPublic
 	}

@@ -11,7 +11,7 @@ const (
 	// releasedVersion is written wherever it suffices, so that servers of the last release keep working beside this one.
 	releasedVersion byte = 17
 	// version is the newest one. A field that the last release lacks has it in a tag, like `since:"18"`.
-	version byte = 17
+	version byte = 18
 )
 
 // Version returns the version of frames that a server must read to apply the command.

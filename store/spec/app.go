@@ -102,6 +102,8 @@ type App struct {
 	Order Order `json:"order"`
 	// Process is the set of process options beyond command and environment.
 	Process Process `json:"process,omitzero"`
+	// Brought has, by a setting's name, what a deploy last brought from outside the commit. No process depends on it.
+	Brought map[string]Brought `json:"brought,omitzero" since:"18"`
 	Care
 	Standing
 	Saved `json:"-"` // only savedcodec.go uses Process.AsRead, its stored form
@@ -191,7 +193,7 @@ func (a App) Clone() App {
 	a.Listen = slices.Clone(a.Listen)
 	a.Learned, a.Borrowed = slices.Clone(a.Learned), slices.Clone(a.Borrowed)
 	a.Process.FilterEnv, a.Process.AsRead = slices.Clone(a.Process.FilterEnv), slices.Clone(a.Process.AsRead)
-	a.Saved = a.Saved.Clone()
+	a.Saved, a.Brought = a.Saved.Clone(), maps.Clone(a.Brought)
 	a.Process.SecretEnv = maps.Clone(a.Process.SecretEnv)
 	a.Restart.StopExitCodes = slices.Clone(a.Restart.StopExitCodes)
 	a.Restart.Watch = slices.Clone(a.Restart.Watch)

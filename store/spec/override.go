@@ -53,6 +53,20 @@ func (a App) WithSetting(key string, from App) App {
 	return a
 }
 
+// WithSettingOf is WithSetting, and the setting is an override if it is one in from.
+func (a App) WithSettingOf(key string, from App) App {
+	return a.WithSetting(key, from).WithOverride(key, slices.Contains(from.Overrides, key))
+}
+
+// WithVariable returns a copy of the app with a plain or secret variable in place of any other of that name.
+func (a App) WithVariable(name, value string, isSecret bool) App {
+	from := App{Env: map[string]string{name: value}}
+	if isSecret {
+		from = App{Process: Process{SecretEnv: from.Env}}
+	}
+	return a.WithSetting(VariableOverride+name, from)
+}
+
 func syncEntry(to, from map[string]string, name string) map[string]string {
 	value, has := from[name]
 	if delete(to, name); has && to == nil {

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -58,7 +59,7 @@ func (a App) WithStage(stage string) App {
 // cluster-managed state (Standing), upload metadata such as the deploying user, and the order of saved flags.
 func (a App) SameSettings(b App) bool {
 	a.Order = a.Order.Lasting()
-	if !a.SameProcess(b) || !a.hasSameSettings(b.Saved) {
+	if !a.SameProcess(b) || !a.hasSameSettings(b.Saved) || !maps.Equal(a.Brought, b.Brought) {
 		return false
 	}
 	a.Standing, a.Bundle = b.Standing, b.Bundle
@@ -87,4 +88,18 @@ func StagedHost(host, stage string) string {
 		return "*." + stage + "." + domain
 	}
 	return stage + "." + host
+}
+
+// UpdateSharedEnv applies the arguments of -shared-env to a list: NAME adds, and NAME- removes.
+func UpdateSharedEnv(names, args []string) []string {
+	names = slices.Clone(names)
+	for _, arg := range args {
+		name, isRemoval := strings.CutSuffix(arg, "-")
+		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
+		if !isRemoval {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

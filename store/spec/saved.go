@@ -21,7 +21,8 @@ type Saved struct {
 
 	// ListedIn is what has listed the app at its last deploy: an app file or Procfile with its origin; NoFile for neither.
 	ListedIn string
-	// IsRemoved is true if a deploy has stopped the app, because that file no longer lists it.
+	// IsRemoved is true if the app is stopped until a deploy lists it: it has left that file, a rollback has gone back to before it,
+	// or a restore has lacked its files.
 	IsRemoved bool
 	// ReplacedBy is the app that a deploy has put in this one's place.
 	ReplacedBy string
@@ -71,6 +72,7 @@ func (s Saved) Clone() Saved {
 func (a App) WithSaved(s Saved) App {
 	a.Saved = s
 	a.Process.AsRead = nil
+	a.Brought = nil
 	return a
 }
 
@@ -82,3 +84,9 @@ func (a App) WithSuccessor(name string) App {
 
 // HasLeftItsFile reports whether a deploy has stopped the app, because its app file no longer lists it.
 func (a App) HasLeftItsFile() bool { return a.Stopped && a.IsRemoved }
+
+// StaysStopped reports whether a deploy leaves the app stopped. In doubt an operator has stopped it; of a step, that ends only one run.
+func (a App) StaysStopped() bool {
+	isStep := a.LooksLikeStep() && !a.Step.IsZero()
+	return a.Stopped && !a.IsRemoved && a.ReplacedBy == "" && !isStep
+}

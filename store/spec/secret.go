@@ -33,7 +33,7 @@ const (
 // ImportedPrefix begins the names of secrets that are certificates which an operator has imported; behind it stands the first host.
 const ImportedPrefix = "certificate/"
 
-// SecretFilePrefix begins the names in Process.SecretEnv that stand for an env file; behind it stands its path in the release.
+// SecretFilePrefix begins the names in Process.SecretEnv that stand for a file; behind it stands its path in the release.
 const SecretFilePrefix = "file:"
 
 // IsSecretFile reports whether a name in Process.SecretEnv stands for a file.
@@ -42,6 +42,21 @@ func IsSecretFile(name string) bool { return strings.HasPrefix(name, SecretFileP
 // SecretVariables returns the sorted names in Process.SecretEnv that are variables.
 func (a App) SecretVariables() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.Process.SecretEnv)), IsSecretFile)
+}
+
+// HasVariable reports whether the app has a plain or secret variable, or a secret file, even an empty one.
+func (a App) HasVariable(name string) bool {
+	_, isPlain := a.Env[name]
+	_, isSecret := a.Process.SecretEnv[name]
+	return isPlain || isSecret
+}
+
+// Brought stands for a value that came from a shell or an ignored file. By it, CI that repeats a value is told from CI that changes one.
+type Brought struct {
+	// Digest is a slow, salted hash of the value.
+	Digest string `json:"digest"`
+	// ByCI is true if CI has brought the value. Only CI replaces such a record.
+	ByCI bool `json:"by_ci,omitempty"`
 }
 
 // DeletedPrefix begins the names of secrets that hold the secret variables of a deleted app; behind it stands the app's name.
@@ -139,6 +154,7 @@ func (w Web) Hashed() bool {
 // Viewed returns a copy of a for those who may see the value of no variable at all.
 func (a App) Viewed() App {
 	a.Env, a.Web = replaced(a.Env, Unseen), a.Web.clone()
+	a.Brought = nil
 	hideHeaderValues(a.Web.Rules.RequestHeaders)
 	for _, l := range a.Web.Locations {
 		hideHeaderValues(l.RequestHeaders)

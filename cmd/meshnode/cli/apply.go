@@ -8,7 +8,6 @@ import (
 
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
-	"meshnode/cmd/meshnode/deploy/release"
 	"meshnode/cmd/meshnode/deploy/rollout"
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/appfile"
@@ -48,7 +47,7 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 		request := api.ReloadRequest{Order: order, AllowProductionSecrets: *allow, SkipTrial: f.skipTrial}
 		return api.Ask(ctx, client, api.OpReload, request, name)
 	}
-	fs.Bool("update-env", false, "accepted for PM2 compatibility; an app file's variables always apply")
+	fs.BoolVar(&file.UpdateEnv, "update-env", false, "with an app file: let your shell's secrets replace the stored ones")
 	return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {
 		args := append(in.args, in.after...)
 		if len(args) != 1 || !isFile(args[0]) {
@@ -82,12 +81,9 @@ type fileApps struct {
 
 // planInPlace returns the plan for such apps, and prints its warnings.
 func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o planning.Options) (planning.Plan, error) {
-	have, err := release.FetchCurrent(ctx, client, f.apps)
-	if err == nil {
-		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.file.GuessedNames()),
-			f.file.CheckProfile(f.apps, have),
-			c.newCaller(client).ResolveSettings(f.apps, have, appfile.Given{Flags: f.flags}))
-	}
+	have, err := f.file.ResolveInPlace(ctx, c.newCaller(client), f.apps, f.flags, func(have api.Apps) error {
+		return errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.file.GuessedNames()))
+	})
 	if err == nil {
 		err = warnOfApps(ctx, c, client, f.apps, appOrigin{fromFile: true})
 	}

@@ -24,6 +24,7 @@ func changeVerb() verb {
 			"You need neither the source nor the other secrets, and no step runs. The new values override",
 			"the app file, also in later deploys. To remove one, use -env NAME- or give the flag an empty",
 			"value; the next deploy then uses the file's value. -host adds a host; -host NAME- removes one.",
+			"A secret that some apps have changes only for those. -secret-env file:PATH stores a file.",
 		},
 		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
 			"meshnode change shop -only mailer -on-node web-4"},
@@ -44,7 +45,7 @@ func changeVerb() verb {
 					if err != nil {
 						return err
 					}
-					return f.applyOverrides(ctx, c, client, apps, overrides{flags: flags, sharedEnv: sharedEnv})
+					return f.applyOverrides(ctx, c, client, apps, overrides{flags: flags, sharedEnv: sharedEnv, namesApps: *only != ""})
 				})
 			}
 		},
@@ -110,6 +111,30 @@ func appsOfProject(status api.Status, project string) (names []string) {
 type overrides struct {
 	flags     *appfile.Flags
 	sharedEnv []string
+	namesApps bool // so a secret reaches them even if they have not had it
+}
+
+// apply returns the apps with the flags.
+func (o overrides) apply(c release.Caller, apps []spec.App) (wanted []spec.App, _ error) {
+	files, err := c.ReadNamedFiles(o.flags, c.Dir)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, old := range apps {
+		resolved, err := appfile.Resolve(evidence.Yield(old, o.flags), appfile.Given{Flags: o.flags, Environ: c.Environ})
+		if err != nil {
+			return nil, err
+		}
+		c.LogResolved(resolved)
+		maps.Copy(resolved.App.Process.SecretEnv, files)
+		wanted = append(wanted, resolved.App)
+	}
+
+	if !o.namesApps {
+		c.LimitRotation(o.flags, wanted, apps)
+	}
+	return wanted, nil
 }
 
 // applyOverrides rolls the apps out with the flags set as overrides: settings that outlast later deploys of the app file.
@@ -129,16 +154,14 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 	}
 	opts, before := planning.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: planning.AsOneUnit,
 		LeaveFiles: f.leaveFiles, SplitData: f.splitData, NamesServer: flags.IsSet("on-node")}, api.Apps{}
-	var wanted []spec.App
-	for _, old := range apps {
-		resolved, err := appfile.Resolve(evidence.Yield(old, flags), appfile.Given{Flags: flags, Environ: c.environ})
-		if err != nil {
-			return &usageError{err: err}
-		}
-		c.newCaller(client).LogResolved(resolved)
-		app := resolved.App
+	wanted, err := given.apply(c.newCaller(client), apps)
+	if err != nil {
+		return &usageError{err: err}
+	}
+	for i, old := range apps {
+		app := wanted[i]
 		if len(sharedEnv) > 0 {
-			app.SharedEnv = release.UpdateSharedEnv(app.SharedEnv, sharedEnv)
+			app.SharedEnv = spec.UpdateSharedEnv(app.SharedEnv, sharedEnv)
 		}
 		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
@@ -154,7 +177,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		}
 		// Lasting drops a worker replacement order that was requested for one release only.
 		app.Order = app.Order.Lasting()
-		if wanted, before[old.Name] = append(wanted, app), old; old.ProjectName() != opts.Project {
+		if wanted[i], before[old.Name] = app, old; old.ProjectName() != opts.Project {
 			opts.Project = ""
 		}
 	}

@@ -189,7 +189,11 @@ func (c *console) encode(v any, indent string) error {
 
 // newCaller describes this command to package release. client may be nil.
 func (c *console) newCaller(client *api.Client) release.Caller {
-	return release.Caller{Client: client, Dir: c.dir, Environ: c.environ, Stdin: c.in, Output: c.errs, Logf: c.say}
+	caller := release.Caller{Client: client, Dir: c.dir, Environ: c.environ, Stdin: c.in, Output: c.errs, Logf: c.say}
+	if c.typed {
+		caller.Confirm = c.confirm
+	}
+	return caller
 }
 
 // variable returns a variable of the environment.

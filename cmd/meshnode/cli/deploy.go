@@ -23,9 +23,9 @@ func deployVerb() verb {
 		name: "deploy", args: "[folder|script|file] [-- args]", brief: "upload a project to every server and run it, without downtime",
 		more: []string{
 			"The app file says what to run. Without one, name a script, or let meshnode detect the project:",
-			"a start script, a Procfile, Next.js, Vite and others. The folder is uploaded with node_modules,",
-			"except .git and what .meshnodeignore lists. If packages or the build's output are missing, out",
-			"of date or made for a Mac, a server installs and builds.",
+			"a start script, a Procfile, Next.js, Vite and others. What git ignores stays on this machine,",
+			"apart from packages and what a ! line in .meshnodeignore names. If packages are missing or made",
+			"for a Mac, or the project has a build, a server installs and builds.",
 			"A new app with state, such as uploads or SQLite, gets one worker unless you give -i or -total.",
 			"",
 			"The apps of a file deploy as one unit, even if you interrupt this command. If one fails, all",
@@ -92,7 +92,7 @@ func declareProductionSecrets(fs *flag.FlagSet) *bool {
 }
 
 func declareSharedEnv(fs *flag.FlagSet, names *[]string) {
-	fs.Func("shared-env", "`names` variables that a stage may have in common with production, like SMTP_URL,MAPS_KEY; NAME- ends that",
+	fs.Func("shared-env", "`names` variables and ignored paths that a stage may share with production, like SMTP_URL; NAME- ends that",
 		func(list string) error {
 			*names = append(*names, strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })...)
 			return nil
@@ -148,7 +148,7 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 	}
 	request := f.request
 	request.Target, request.Args, request.Only = cmp.Or(in.args...), in.after, f.file.Only
-	request.SwitchEnv = f.file.SwitchEnv
+	request.SwitchEnv, request.KeepEnv = f.file.SwitchEnv, f.file.KeepEnv
 	request.LeaveFiles, request.SplitData, request.AllowProductionSecrets = f.leaveFiles, f.splitData, *f.allowProductionSecrets
 	return f.with(c, func(client *api.Client) error {
 		r, err := release.Prepare(ctx, c.newCaller(client), request)

@@ -12,7 +12,8 @@ type fileFlags struct{ release.AppFile }
 
 // declareSwitchEnv is for the verbs that give apps the variables of a file.
 func (f *fileFlags) declareSwitchEnv(fs *flag.FlagSet) *fileFlags {
-	fs.BoolVar(&f.SwitchEnv, "switch-env", false, "let -env, or your .env file, replace the environment that the apps run with")
+	fs.BoolVar(&f.SwitchEnv, "switch-env", false, "let -env, your shell and your ignored files replace what the apps run with")
+	fs.BoolVar(&f.KeepEnv, "keep-env", false, "keep the stored settings where your shell or an ignored file has other values")
 	return f
 }
 

@@ -41,7 +41,7 @@ func previewVerb() verb {
 					p.secrets = append(p.secrets, arg)
 					return nil
 				})
-			fs.Func("shared-env", "`names` with set: those of these secrets that production may have too", func(list string) error {
+			fs.Func("shared-env", "`names` with set: variables and ignored paths that previews may have in common with production", func(list string) error {
 				p.settings.Shared = append(p.settings.Shared, strings.Split(list, ",")...)
 				return nil
 			})

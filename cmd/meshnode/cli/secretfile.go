@@ -78,7 +78,7 @@ func readSecretFile(path string) (map[string]string, error) {
 
 func decodeVariables(content []byte) (variables map[string]string, err error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(content), []byte("{")) {
-		return secrets.DecodeEnvFile(content)
+		return secrets.ParseEnvFile(content), secrets.CheckEnvFile(content)
 	}
 	err = json.Unmarshal(content, &variables)
 	if err != nil {

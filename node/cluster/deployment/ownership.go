@@ -33,7 +33,7 @@ type SecretStore interface {
 
 // Adopt returns the apps of a request with their project's shared folder and secrets.
 func Adopt(in api.DeployRequest, o Owner, c *spec.Cluster, secrets SecretStore) (apps []spec.App, err error) {
-	siblings := slices.DeleteFunc(c.AppsOf(o.Project), func(app spec.App) bool { return app.Stopped }) // stopped apps may have old secrets
+	siblings := ListSiblings(c, o.Project)
 	for _, app := range in.Apps {
 		old, predecessor := c.Apps.Get(app.Name), c.Apps.Get(in.Renamed[app.Name])
 		if oldName, renamed := in.Renamed[app.Name]; renamed && (predecessor.ProjectName() != o.Project || o.Project == "") {
@@ -50,6 +50,15 @@ func Adopt(in api.DeployRequest, o Owner, c *spec.Cluster, secrets SecretStore) 
 		apps = append(apps, app)
 	}
 	return apps, nil
+}
+
+// ListSiblings returns the apps from which a new app of a project gets secrets. Stopped ones may have old values, so they come last.
+func ListSiblings(c *spec.Cluster, project string) []spec.App {
+	running := slices.DeleteFunc(c.AppsOf(project), func(app spec.App) bool { return app.Stopped })
+	if len(running) == 0 {
+		return c.AppsOf(project)
+	}
+	return running
 }
 
 // Check rejects taking an app, host or folder from another project. The CLI prevents this too, unless it is old or loses a race.

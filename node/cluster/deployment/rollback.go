@@ -57,11 +57,12 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []Desi
 		switch past, kept := c.Past(undo.App, undo.Release); {
 		case undo.Release == 0 || undo.Release == cur.Release:
 			app.Stopped = undo.Release == 0 && !(cur.LooksLikeStep() && cur.Step.State == spec.Running) // never interrupt a migration
+			app.IsRemoved = app.Stopped && !cur.StaysStopped()
 		case !kept:
 			return nil, fmt.Errorf("release %d of %s is not kept any more", undo.Release, undo.App)
 		default:
 			app = RestoreRelease(past.App, cur)
-			app.Stopped = cur.Stopped
+			app.Stopped, app.IsRemoved = cur.Stopped, cur.IsRemoved
 		}
 		desired = append(desired, DesiredApp{App: app, Switches: undo.Switches && app.Stopped != cur.Stopped})
 	}
@@ -151,6 +152,7 @@ func RestoreRelease(past, cur spec.App) spec.App {
 		app = app.WithOverride(key, slices.Contains(cur.Overrides, key))
 	}
 	app.Protection = cur.Protection
+	app.Brought = cur.Brought
 	return app
 }
 

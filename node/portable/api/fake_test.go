@@ -84,7 +84,7 @@ func (f *fake) operators() []Route {
 		by(f, OpReload, changed()), by(f, OpScale, changed()),
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
 		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()),
-		by(f, OpSendOrder, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpMatchSecrets, KeptAnswer{[]string{"TOKEN"}}),
+		by(f, OpSendOrder, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpMatchSecrets, KeptAnswer{Names: []string{"TOKEN"}}),
 		by(f, OpPurgeCache, PurgeResult{}), by(f, OpActionsKey, ActionsKey{}),
 		by(f, OpHosts, []Host{}), by(f, OpAddHosts, []Host{}), by(f, OpRemoveHosts, RemovedHosts{}),
 		by(f, OpPurge, changed()), by(f, OpFindFiles, nil), by(f, OpMatchProduction, KeptAnswer{}), RefusalRoute(),

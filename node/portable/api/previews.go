@@ -11,9 +11,10 @@ type Preview struct {
 	spec.Preview
 	Deployed time.Time `json:"deployed"` // when its last deploy began
 	Expires  time.Time `json:"expires"`
-	URL      string    `json:"url"`     // of its main site; empty until it is deployed
-	URLs     []string  `json:"urls"`    // of all its sites
-	Secrets  []string  `json:"secrets"` // the names of the secret variables that each of its apps gets
+	URL      string    `json:"url"`              // of its main site; empty until it is deployed
+	URLs     []string  `json:"urls"`             // of all its sites
+	Secrets  []string  `json:"secrets"`          // the names of the secret variables that each of its apps gets
+	Shared   []string  `json:"shared,omitempty"` // the variables and ignored paths that it may have in common with production
 }
 
 // PreviewRequest creates a preview with its databases, or renews one, before a deploy.
@@ -34,7 +35,7 @@ func (r PreviewRequest) note(audit *draft) {
 type PreviewSettings struct {
 	Of       string   `json:"of"`           // the project
 	Secrets  []string `json:"secrets"`      // the names of the secret variables
-	Shared   []string `json:"shared"`       // those of them that production may have too
+	Shared   []string `json:"shared"`       // the variables and ignored paths that previews may have in common with production
 	IsPublic bool     `json:"public"`       // previews have no password
 	Keep     float64  `json:"keep_seconds"` // how long a preview lasts after its last deploy
 }
@@ -44,7 +45,7 @@ type PreviewSettingsRequest struct {
 	Of       string            `json:"of"`
 	Secrets  map[string]string `json:"secrets,omitempty"`
 	Removed  []string          `json:"removed,omitempty"`
-	Shared   []string          `json:"shared,omitempty"` // those of Secrets that production may have too
+	Shared   []string          `json:"shared,omitempty"` // the arguments of -shared-env
 	IsPublic *bool             `json:"public,omitempty"`
 	Keep     float64           `json:"keep_seconds,omitempty"`
 }

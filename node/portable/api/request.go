@@ -167,6 +167,8 @@ type KeptRequest struct {
 // KeptAnswer lists the variables of a KeptRequest that are unchanged.
 type KeptAnswer struct {
 	Names []string `json:"names"`
+	// Deployed says of other variables whether a deploy last stored that value. It lacks those whose kept releases do not tell.
+	Deployed map[string]bool `json:"deployed,omitempty"`
 }
 
 // SetRequest changes settings of the cluster by their keys.

@@ -75,7 +75,7 @@ func (f TrialFault) String() string {
 	return fmt.Sprintf(cmp.Or(texts[f.Kind], "%q does not work"), f.Path)
 }
 
-// FilesQuery asks which of some files a bundle has.
+// FilesQuery asks which of some files a bundle has. A path that ends with a slash stands for any file below it.
 type FilesQuery struct {
 	Bundle string   `json:"bundle"`
 	Paths  []string `json:"paths"`

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"meshnode/node/portable/config"
+	"meshnode/store/spec"
 )
 
 // NoEnv is the Source.Env value that selects no profile, even if the app was started with one. A file's env_default still applies.
@@ -169,6 +170,8 @@ func updateVariables(vars map[string]string, args, environ []string) (map[string
 			return nil, fmt.Errorf("argument %d is not of the form NAME or NAME=value", i+1)
 		case name == "" || (!hasValue && environ == nil):
 			return nil, fmt.Errorf("argument %d is not", i+1)
+		case !hasValue && spec.IsSecretFile(name): // the command reads the file
+			value = spec.Masked
 		case !hasValue:
 			at := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })
 			if at < 0 {

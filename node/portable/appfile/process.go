@@ -74,7 +74,7 @@ func envOptions(c *appConfig) []Option {
 			}}},
 		{Keys: "secret_env", Flags: "secret-env",
 			Usage: "`K[=V]` set a variable that is stored encrypted; without =V the value comes from your shell; " +
-				"@FILE reads an env or JSON file; repeatable",
+				"@FILE reads an env or JSON file; file:PATH stores a file; repeatable",
 			Text: "variables whose values are never shown: a list of names, or an object; see [secrets](access.md#secret-variables)",
 			set: setter{flag: bindEnvFlag(&c.secretEnv), key: func(d *draft, v value) (err error) {
 				c.app.Process.SecretEnv, err = d.readSecrets(v)

@@ -47,6 +47,7 @@ func (d *draft) readSecretNames(v value) (map[string]string, error) {
 		if secrets[name.word] = d.shellValue(name.word); secrets[name.word] == "" {
 			secrets[name.word] = spec.Masked
 		}
+		d.noteShellSecret(name.word, secrets[name.word])
 	}
 	return secrets, nil
 }
@@ -57,16 +58,18 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 		secret = "${" + key + "}"
 	}
 	if d.file.evaluated && slices.ContainsFunc(d.environ, func(pair string) bool { return strings.HasSuffix(pair, "="+secret) }) {
+		d.noteShellSecret(key, secret)
 		return secret, nil
 	} else if d.file.evaluated && strings.Contains(secret, "undefined") { // JavaScript interpolated an unset variable
 		return spec.Masked, nil
 	}
-	complete := true
+	complete, usesShell := true, false
 	secret = variableRef.ReplaceAllStringFunc(secret, func(found string) string {
 		if found == "$${" {
 			return "${"
 		}
 		name := found[2 : len(found)-1]
+		usesShell = true
 		if !variableName.MatchString(name) {
 			err = errBadReference
 		}
@@ -81,7 +84,16 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 	if !complete {
 		secret = spec.Masked
 	}
+	if usesShell {
+		d.noteShellSecret(key, secret)
+	}
 	return secret, err
+}
+
+func (d *draft) noteShellSecret(name, value string) {
+	if header := d.file.Header; header != nil {
+		header.FromShell = append(header.FromShell, name+"="+value)
+	}
 }
 
 // shellValue returns "" for both unset and empty variables, because CI systems pass a missing secret as an empty string.

@@ -12,6 +12,8 @@ import (
 type Header struct {
 	Project string   // value of the project key; may be empty
 	Names   []string // all apps in the file, including unselected ones
+	// FromShell has, as NAME=value, the secrets whose values the shell has given.
+	FromShell []string
 }
 
 func (f *file) fillHeader(list []value) {

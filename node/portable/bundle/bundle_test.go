@@ -320,7 +320,7 @@ func TestGrowingFile(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.log", strings.Repeat("line\n", 1000), 0o644)
 	write(t, dir, "b.log", strings.Repeat("line\n", 1000), 0o644)
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -383,7 +383,7 @@ func TestNativeModules(t *testing.T) {
 	} {
 		write(t, dir, name, text, 0o644)
 	}
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -418,7 +418,7 @@ func TestNestedIgnoreFiles(t *testing.T) {
 	if err := errors.Join(os.Symlink(dir, filepath.Join(top, "current")), os.Symlink(filepath.Join(top, "current/lib"), filepath.Join(dir, "linked"))); err != nil {
 		t.Fatal(err)
 	}
-	f, err := listFiles(filepath.Join(top, "current"), nil)
+	f, err := listFiles(filepath.Join(top, "current"), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,6 @@
 //
 // Errors: a missing or corrupt chunk yields a *MissingError and can be fetched again. All other errors are for the operator.
 //
-// Read chunk.go and index.go (format), walk.go, secrets.go, contents.go and pack.go (packing), segments.go and stamp.go (cache for large
-// folders), store.go (chunks on disk), unpack.go, reuse.go and manifest.go (unpacking), then native.go and copynode.go.
+// Read chunk.go and index.go (format), ignore.go, walk.go, secrets.go, contents.go and pack.go (packing), segments.go and stamp.go (cache
+// for large folders), store.go (chunks on disk), unpack.go, reuse.go and manifest.go (unpacking), then native.go and copynode.go.
 package bundle

@@ -73,7 +73,7 @@ func findNativePackages(f *fileList, node string) []NativePackage {
 
 // FindNative lists the native packages that Pack would find in dir. node is the Node.js version that installed them.
 func FindNative(dir, node string) ([]NativePackage, error) {
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	if err != nil {
 		return nil, err
 	}

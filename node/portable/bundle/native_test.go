@@ -39,7 +39,7 @@ func TestListOfAFolder(t *testing.T) {
 		write(t, dir, name, "x", 0o644)
 	}
 	write(t, dir, "node_modules/m/"+IgnoreFile, "*", 0o644)
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestLinkToASiblingFolderLeadsOut(t *testing.T) {
 	dir := t.TempDir() + "/app"
 	write(t, dir, "a", "x", 0o644)
 	must(t, os.Symlink(dir+"2/a", dir+"/link"), os.Symlink(".", dir+"/self"))
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	must(t, err)
 	if f.files[1].Link != dir+"2/a" || len(f.warnings) != 1 {
 		t.Errorf("got %v and the notes %q, want the link unchanged and one note", f.files, f.warnings)
@@ -90,7 +90,7 @@ func TestNestedIgnoreFileTakesASecretAlong(t *testing.T) {
 	write(t, dir, "conf/key", "x", 0o644)
 	write(t, dir, "key", "x", 0o644)
 	write(t, dir, "conf/"+IgnoreFile, "!key\n", 0o644)
-	f, err := listFiles(dir, nil)
+	f, err := listFiles(dir, nil, nil)
 	must(t, err)
 	if f.dropSecrets([]string{dir + "/key", dir + "/conf/key"}); len(f.files) != 2 || f.files[1].Path != "conf/key" {
 		t.Errorf("got %v, want conf and conf/key", f.files)

@@ -38,9 +38,8 @@ type Source struct {
 	Built     Built
 	// SkipSecretScan means that secret files were filtered out earlier, so any that remain are intentional.
 	SkipSecretScan bool
-	// IsLocal, if non-nil, selects files that stay on this machine. CheckLocal gets their paths, before any chunk is stored.
-	IsLocal    func(path string) bool
-	CheckLocal func(paths []string) error
+	// IsLocal, if non-nil, selects files and folders that stay on this machine.
+	IsLocal func(path string) bool
 	// IsPrivate, if non-nil, selects small files that are returned instead of packed.
 	IsPrivate func(path string) bool
 	// Edit, if non-nil, returns what is packed in place of a small file's content. It gets only the files that IsEdited selects.
@@ -73,7 +72,7 @@ type Result struct {
 // Pack turns a folder into a bundle: content chunks, an index of the files, and a root chunk. It blocks until s.Store has all or fails.
 func Pack(ctx context.Context, s Source) (Result, error) {
 	listedAt := time.Now()
-	f, err := listFiles(s.Dir, s.Ignore)
+	f, err := listFiles(s.Dir, s.Ignore, s.IsLocal)
 	if err != nil {
 		return Result{}, err
 	}

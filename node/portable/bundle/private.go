@@ -9,25 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/git-pkgs/gitignore"
 )
-
-// dropLocal removes the files that stay on this machine, unless a "!" line names them or their folder. It returns their paths.
-func (f *fileList) dropLocal(isLocal func(string) bool) (dropped []string) {
-	forced := gitignore.New("")
-	for _, line := range f.forceIncludes {
-		forced.AddPatterns([]byte(line[1:]), "")
-	}
-	f.dropFiles(func(file File) bool {
-		if !file.Mode.IsRegular() || !isLocal(file.Path) || forced.MatchPath(file.Path, false) {
-			return false
-		}
-		dropped = append(dropped, file.Path)
-		return true
-	})
-	return dropped
-}
 
 // takePrivate removes the private files, and returns their contents by path. A copy, such as Next.js makes for its standalone server,
 // becomes a link to the original.
@@ -37,7 +19,7 @@ func (f *fileList) takePrivate(isPrivate func(string) bool) (map[string][]byte, 
 		if !file.Mode.IsRegular() || !isPrivate(file.Path) {
 			continue
 		}
-		content, err := readSmall(filepath.Join(f.dir, file.Path))
+		content, err := readSmallBytes(filepath.Join(f.dir, file.Path))
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +41,7 @@ func (f *fileList) isCopy(file File, original string, content []byte) bool {
 	if path.Base(file.Path) != path.Base(original) || !file.Mode.IsRegular() || strings.Contains("/"+file.Path, "/node_modules/") {
 		return false
 	}
-	other, err := readSmall(filepath.Join(f.dir, file.Path))
+	other, err := readSmallBytes(filepath.Join(f.dir, file.Path))
 	return err == nil && bytes.Equal(other, content)
 }
 
@@ -78,12 +60,6 @@ func (f *fileList) dropFiles(isDropped func(File) bool) {
 
 // selectFiles removes from the list what is not packed, and edits the rest. It returns the private files.
 func (s Source) selectFiles(f *fileList, listedAt time.Time) (private map[string][]byte, err error) {
-	if s.IsLocal != nil {
-		err = s.CheckLocal(f.dropLocal(s.IsLocal))
-	}
-	if err != nil {
-		return nil, err
-	}
 	if !s.SkipSecretScan { // first, since not even a secret file may give the cluster key to an app
 		f.dropSecrets(s.Secrets)
 	}

@@ -128,7 +128,7 @@ func TestCacheSparesUnchangedFiles(t *testing.T) {
 	}}
 	pack := func(what string, listed time.Time, want int64) []ChunkRef {
 		t.Helper()
-		f, err := listFiles(dir, nil)
+		f, err := listFiles(dir, nil, nil)
 		must(t, err)
 		refs, err := s.storeContents(t.Context(), f, listed)
 		if got := read.Swap(0); err != nil || got != want {

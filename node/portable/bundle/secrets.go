@@ -46,7 +46,7 @@ func (f *fileList) findSecrets(knownSecrets []string) map[string]string {
 func (f *fileList) dropSecrets(knownSecrets []string) {
 	secrets := f.findSecrets(knownSecrets)
 	f.dropFiles(func(file File) bool {
-		if len(secrets) == 0 || secrets[filepath.Join(f.dir, file.Path)] == "" || slices.Contains(f.forceIncludes, "!"+file.Path) {
+		if len(secrets) == 0 || secrets[filepath.Join(f.dir, file.Path)] == "" || f.rules.isSpelledOut(file.Path) {
 			return false
 		}
 		f.warnings = append(f.warnings, file.Path+" is not uploaded: "+secrets[filepath.Join(f.dir, file.Path)]+

@@ -10,30 +10,22 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/git-pkgs/gitignore"
-
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/secrets/secretfile"
 	"meshnode/node/portable/text/plaintext"
 )
 
-// IgnoreFile lists paths to exclude from a bundle, in .gitignore syntax. .gitignore itself is not used, because it excludes the installed
-// packages and build output that an app needs to run.
-const IgnoreFile = ".meshnodeignore"
-
-const defaultIgnoreRules = ".git\n.hg\n.svn\n.DS_Store\n**/node_modules/.cache\n**/.next/cache\n" + IgnoreFile + "\n"
-
 const maxWarnings = 10
 
 type fileList struct {
-	dir           string // with symlinks resolved
-	files         []File
-	stamps        []fileStamp // inode, size and ctime; parallel to files
-	bytes         int64
-	edited        map[string][]byte // contents that replace those on disk, by path
-	warnings      []string
-	omitted       int      // number of warnings beyond maxWarnings
-	forceIncludes []string // "!" lines of ignore files
+	dir      string // with symlinks resolved
+	files    []File
+	stamps   []fileStamp // inode, size and ctime; parallel to files
+	bytes    int64
+	edited   map[string][]byte // contents that replace those on disk, by path
+	warnings []string
+	omitted  int // number of warnings beyond maxWarnings
+	rules    *ignoreRules
 }
 
 func (f *fileList) addWarning(format string, args ...any) {
@@ -51,44 +43,27 @@ func (f *fileList) allWarnings() []string {
 	return f.warnings
 }
 
-func listFiles(dir string, extraIgnoreRules []string) (*fileList, error) {
+// listFiles leaves out what the ignore files, the extra rules or isLocal exclude. isLocal may be nil.
+func listFiles(dir string, extraRules []string, isLocal func(path string) bool) (*fileList, error) {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return nil, err
 	}
-	rules := gitignore.New("")
-	rules.AddPatterns([]byte(defaultIgnoreRules), "")
-	f := &fileList{dir: dir}
-	if err := f.loadIgnoreFile(rules, "", extraIgnoreRules...); err != nil {
-		return nil, err
-	}
-	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || name == dir {
+
+	f := &fileList{dir: dir, rules: newIgnoreRules(dir)}
+	return f, f.rules.walk(extraRules, func(rel string, entry fs.DirEntry, err error) error {
+		name := filepath.Join(dir, rel)
+		switch {
+		case isLocal != nil && isLocal(rel):
+			return skipEntry(entry)
+		case err != nil:
 			return err
-		}
-		rel, err := filepath.Rel(dir, name)
-		if err != nil {
-			return err
-		}
-		rel = filepath.ToSlash(rel)
-		if rules.MatchPath(rel, entry.IsDir()) {
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
-		}
-		if entry.IsDir() && isDataFolder(name) {
+		case entry.IsDir() && isDataFolder(name):
 			f.addWarning("%s is not uploaded: it is the data folder of a node, with the cluster key", rel)
 			return fs.SkipDir
 		}
-		if entry.IsDir() && !strings.Contains("/"+rel+"/", "/node_modules/") {
-			if err := f.loadIgnoreFile(rules, rel); err != nil {
-				return err
-			}
-		}
 		return f.addEntry(rel, name, entry)
 	})
-	return f, err
 }
 
 // isDataFolder reports whether dir is a node's data folder, which users create by trying out meshnode inside their project.
@@ -101,27 +76,6 @@ func isDataFolder(dir string) bool {
 	return true
 }
 
-// loadIgnoreFile adds the rules of the ignore file in the folder rel. As in git, they apply only below that folder.
-func (f *fileList) loadIgnoreFile(rules *gitignore.Matcher, rel string, extra ...string) error {
-	name := filepath.Join(f.dir, rel, IgnoreFile)
-	data, err := readSmall(name)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	text := strings.ReplaceAll(string(data), "\r", "")
-	rules.AddPatterns([]byte(text), rel)
-	rules.AddPatterns([]byte(strings.Join(extra, "\n")), rel)
-	for _, ruleErr := range rules.Errors() {
-		return fmt.Errorf("%s: %w", name, ruleErr)
-	}
-	for _, line := range normalizeRules(text, extra) {
-		if path, negated := strings.CutPrefix(line, "!"); negated {
-			f.forceIncludes = append(f.forceIncludes, "!"+strings.TrimPrefix(rel+"/"+path, "/"))
-		}
-	}
-	return nil
-}
-
 func (f *fileList) addEntry(rel, name string, entry fs.DirEntry) error {
 	info, err := entry.Info()
 	if errors.Is(err, fs.ErrNotExist) { // deleted during the walk
@@ -132,10 +86,7 @@ func (f *fileList) addEntry(rel, name string, entry fs.DirEntry) error {
 	}
 	if !utf8.ValidString(rel) {
 		f.addWarning("%q is not uploaded: its name is not UTF-8", rel)
-		if entry.IsDir() {
-			return fs.SkipDir
-		}
-		return nil
+		return skipEntry(entry)
 	}
 	file := File{Path: rel, Mode: info.Mode() & (fs.ModeType | fs.ModePerm)}
 	switch file.Mode.Type() {
@@ -160,20 +111,17 @@ func (f *fileList) addEntry(rel, name string, entry fs.DirEntry) error {
 }
 
 func readSmall(name string) ([]byte, error) {
+	text, err := readSmallBytes(name)
+	return plaintext.ToUTF8(text), err
+}
+
+func readSmallBytes(name string) ([]byte, error) {
 	f, err := rights.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, secretfile.MaxBytes+1))
-	return plaintext.ToUTF8(text), err
-}
-
-func normalizeRules(text string, extra []string) (out []string) {
-	for _, line := range append(strings.Split(text, "\n"), extra...) {
-		out = append(out, strings.ReplaceAll(strings.TrimSpace(line), "!/", "!"))
-	}
-	return out
+	return io.ReadAll(io.LimitReader(f, secretfile.MaxBytes+1))
 }
 
 // linkTarget returns the target to store for a symlink. Targets inside the folder are made relative, so they work at any location.
@@ -203,9 +151,9 @@ func (f *fileList) containsPath(path string) bool {
 	return path == f.dir || strings.HasPrefix(path, f.dir+string(filepath.Separator))
 }
 
-// ListFiles lists the files in dir that no ignore file excludes.
-func ListFiles(dir string) ([]File, error) {
-	f, err := listFiles(dir, nil)
+// ListFiles lists the files in dir that neither an ignore file nor isLocal excludes. isLocal may be nil.
+func ListFiles(dir string, isLocal func(path string) bool) ([]File, error) {
+	f, err := listFiles(dir, nil, isLocal)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package secrets
 import (
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -35,11 +34,12 @@ func readText(content []byte) string {
 func IsEnvFile(name string, command []string) bool {
 	base := path.Base(name)
 	isNamed := func(word string) bool { return strings.Contains(word, "env") && strings.HasSuffix(word, base) }
-	isLoaded := slices.Contains(listUsualEnvFiles(), base) || (strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed))
+	isLoaded := slices.Contains(ListUsualEnvFiles(), base) || (strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed))
 	return isLoaded && !isInPackage(name)
 }
 
-func listUsualEnvFiles() []string {
+// ListUsualEnvFiles returns the names under which apps commonly keep the variables of production.
+func ListUsualEnvFiles() []string {
 	return []string{".env", ".env.local", ".env.production", ".env.production.local", ".env.prod", "config.env", "production.env",
 		"prod.env", "app.env", "secrets.env"}
 }
@@ -61,49 +61,58 @@ func IsSettingsFile(name string) bool {
 
 func isInPackage(name string) bool { return strings.Contains("/"+name, "/node_modules/") }
 
-// ParseEnvFile returns the variables of a file. It expands no reference.
-func ParseEnvFile(content []byte) map[string]string {
-	variables := make(map[string]string)
+// EnvVariable is one variable of an env file.
+type EnvVariable struct {
+	Name, Value string
+	isOpen      bool // its first quote is never closed
+}
+
+// ListEnvVariables returns the variables of a file in their order, as dotenv reads them. It expands no reference.
+func ListEnvVariables(content []byte) (variables []EnvVariable) {
 	for _, match := range envLineRE.FindAllStringSubmatch(readText(content), -1) {
-		variables[match[1]], _ = unquote(match[2])
+		variables = append(variables, decodeVariable(match[1], strings.TrimSpace(match[2])))
 	}
 	return variables
 }
 
-// unquote returns a value without its quotes. isWhole is false if its first quote is never closed.
-func unquote(written string) (value string, isWhole bool) {
-	value = strings.TrimSpace(written)
-	if value == "" || !strings.ContainsAny(value[:1], quotes) {
-		return value, true
+func decodeVariable(name, written string) EnvVariable {
+	if written == "" || !strings.ContainsAny(written[:1], quotes) {
+		return EnvVariable{Name: name, Value: written}
 	}
-	if len(value) < 2 || value[0] != value[len(value)-1] {
-		return value, false
+	if len(written) < 2 || written[0] != written[len(written)-1] {
+		return EnvVariable{Name: name, Value: written, isOpen: true}
 	}
-	return value[1 : len(value)-1], true
+
+	value := written[1 : len(written)-1]
+	if written[0] == '"' {
+		value = strings.NewReplacer(`\n`, "\n", `\r`, "\r").Replace(value)
+	}
+	return EnvVariable{Name: name, Value: value}
 }
 
-// DecodeEnvFile is ParseEnvFile with the line breaks that dotenv makes of \n and \r between double quotes. It refuses a file of which
-// dotenv would skip or cut a part. Its errors quote no value.
-func DecodeEnvFile(content []byte) (map[string]string, error) {
-	text := readText(content)
+// ParseEnvFile is ListEnvVariables by name. The last value of a name counts.
+func ParseEnvFile(content []byte) map[string]string {
 	variables := make(map[string]string)
-	for _, match := range envLineRE.FindAllStringSubmatch(text, -1) {
-		name, written := match[1], match[2]
-		value, isWhole := unquote(written)
-		if !isWhole {
-			return nil, fmt.Errorf("the quote in the value of %s is not closed; put the value between quotes of a kind that it lacks", name)
-		}
+	for _, variable := range ListEnvVariables(content) {
+		variables[variable.Name] = variable.Value
+	}
+	return variables
+}
 
-		if strings.HasPrefix(written, `"`) {
-			value = strings.NewReplacer(`\n`, "\n", `\r`, "\r").Replace(value)
+// CheckEnvFile refuses a file of which dotenv would skip or cut a part. Its errors quote no value.
+func CheckEnvFile(content []byte) error {
+	variables := ListEnvVariables(content)
+	for _, variable := range variables {
+		if variable.isOpen {
+			return fmt.Errorf("the quote in the value of %s is not closed; put the value between quotes of a kind that it lacks",
+				variable.Name)
 		}
-		variables[name] = value
 	}
 
-	if line := findStrayLine(text); line > 0 && len(variables) > 0 { // a file without any is of another kind
-		return nil, fmt.Errorf("line %d is no variable; write NAME=value, and put a value of several lines between quotes", line)
+	if line := findStrayLine(readText(content)); line > 0 && len(variables) > 0 { // a file without any is of another kind
+		return fmt.Errorf("line %d is no variable; write NAME=value, and put a value of several lines between quotes", line)
 	}
-	return variables, nil
+	return nil
 }
 
 // findStrayLine returns the number of the first line that belongs to no variable and is no comment, or 0.
@@ -147,7 +156,7 @@ func ParseEnviron(environ []string) map[string]string {
 
 // ReadEnvFiles returns the variables of the usual env files in a folder, as NAME=value.
 func ReadEnvFiles(dir string) (variables []string) {
-	for _, name := range listUsualEnvFiles() {
+	for _, name := range ListUsualEnvFiles() {
 		file, err := rights.Open(filepath.Join(dir, name))
 		if err != nil {
 			continue // most of them do not exist
@@ -159,15 +168,4 @@ func ReadEnvFiles(dir string) (variables []string) {
 		}
 	}
 	return variables
-}
-
-// AddMissingLines returns a file with the lines of former added whose variables it lacks.
-func AddMissingLines(content, former string) string {
-	present, lines := ParseEnvFile([]byte(content)), FindEnvLines([]byte(former))
-	for _, name := range slices.Sorted(maps.Keys(lines)) {
-		if _, isSet := present[name]; !isSet {
-			content = strings.TrimSuffix(content, "\n") + "\n" + lines[name] + "\n"
-		}
-	}
-	return content
 }

@@ -26,7 +26,8 @@ func TestEnvFileIsReadAsDotenvReadsIt(t *testing.T) {
 		"BREAK": "a\nb", "RAW": `a\nb $HOME`, "TICK": `a'b"c#d`, "PLAIN": "a"}
 
 	for _, lineEnd := range []string{"\n", "\r\n", "\r"} {
-		got, err := DecodeEnvFile([]byte(strings.Join(lines, lineEnd)))
+		content := []byte(strings.Join(lines, lineEnd))
+		got, err := ParseEnvFile(content), CheckEnvFile(content)
 		if err != nil || !maps.Equal(got, want) {
 			t.Errorf("with %q: got %q, %v", lineEnd, got, err)
 		}
@@ -39,7 +40,7 @@ func TestEnvFileThatWouldLoseAPartIsRefused(t *testing.T) {
 		"A=1\nB='hidden\n":                       "value of B",
 		"\nA=\"1\n2\"\nKEY=BEGIN\nhidden+/\nEND": "line 5 ",
 	} {
-		_, err := DecodeEnvFile([]byte(text))
+		err := CheckEnvFile([]byte(text))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}

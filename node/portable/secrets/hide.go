@@ -41,7 +41,7 @@ func Hide(text string, variables []string) string {
 	var values, parts []string
 	variables, files := SplitFiles(variables)
 	for name, content := range files {
-		parts = append(parts, ListHidden(nil, []string{spec.SecretFilePrefix + name + "=" + content})...)
+		parts = append(parts, ListHidden(nil, []string{spec.SecretFilePrefix + name + "=" + EncodeFile([]byte(content))})...)
 	}
 	for _, variable := range variables {
 		_, value, _ := strings.Cut(variable, "=")

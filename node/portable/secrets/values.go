@@ -1,11 +1,13 @@
 package secrets
 
 import (
+	"encoding/json"
 	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"meshnode/store/spec"
 )
@@ -26,8 +28,9 @@ func ListHidden(plain, secret []string) (texts []string) {
 	}
 	for _, content := range files {
 		for name, value := range ParseEnvFile([]byte(content)) {
-			texts = append(texts, listForms(name, value, keyLikeRE.MatchString(value) && strings.ContainsAny(value, "0123456789"))...)
+			texts = append(texts, listForms(name, value, looksLikeKey(value))...)
 		}
+		texts = append(texts, listFileSecrets(content)...)
 	}
 	for _, entry := range plain {
 		name, value, _ := strings.Cut(entry, "=")
@@ -37,6 +40,28 @@ func ListHidden(plain, secret []string) (texts []string) {
 		return len(text) < minSecretLen || settingValueRE.MatchString(text) || localHostRE.MatchString(text) ||
 			strings.HasPrefix(text, "-----") || strings.Contains(spec.Masked, text)
 	})
+}
+
+func looksLikeKey(word string) bool {
+	return keyLikeRE.MatchString(word) && strings.ContainsAny(word, "0123456789")
+}
+
+var wordSeparatorRE = regexp.MustCompile(`\\n|[\s"',]+`)
+
+// listFileSecrets returns the keys and passwords in a file of any format, such as PEM or JSON.
+func listFileSecrets(content string) (texts []string) {
+	if !utf8.ValidString(content) {
+		return nil
+	}
+	for _, word := range wordSeparatorRE.Split(content, -1) {
+		if looksLikeKey(word) && !strings.Contains(strings.TrimRight(word, "="), "=") {
+			texts = append(texts, word)
+		}
+	}
+	if json.Valid([]byte(content)) {
+		texts = append(texts, slices.DeleteFunc(listSecretParts(content), placeholderRE.MatchString)...)
+	}
+	return texts
 }
 
 // listForms returns a variable's secret parts, each as programs are likely to print it.
@@ -81,20 +106,3 @@ func listURLTokens(value string) []string {
 }
 
 func isLineEnd(r rune) bool { return r == '\n' || r == '\r' }
-
-// SplitFiles separates the files among an app's opened secrets from its variables. The files' contents are by path.
-func SplitFiles(opened []string) (variables []string, files map[string]string) {
-	for _, entry := range opened {
-		file, isFile := strings.CutPrefix(entry, spec.SecretFilePrefix)
-		if !isFile {
-			variables = append(variables, entry)
-			continue
-		}
-		if files == nil {
-			files = make(map[string]string)
-		}
-		name, content, _ := strings.Cut(file, "=")
-		files[name] = content
-	}
-	return variables, files
-}

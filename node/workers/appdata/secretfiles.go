@@ -15,6 +15,7 @@ import (
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/secrets"
 	"meshnode/node/workers/supervisor"
+	"meshnode/store/spec"
 )
 
 // secretFileSeconds is the modification time of each secret file. It tells them from the app's data, until the app changes one.
@@ -29,17 +30,14 @@ func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
 	}
 	_, files := secrets.SplitFiles(worker.Secrets)
 	folder := worker.Account.Files.Folder
-	for _, dir := range []string{folder, worker.Dir} {
-		names, _ := rights.Names(dir) // the start reports a missing folder
-		for _, name := range names {
-			path := filepath.Join(dir, name)
-			rel, _ := filepath.Rel(folder, path)
-			if _, isWanted := files[rel]; isWanted || !strings.Contains(name, "env") || !isOurs(rights.Lstat(path)) {
-				continue
-			}
-			if err := rights.Remove(path); err != nil {
-				return err
-			}
+	for _, name := range listRemovedFiles(d.opts.Config(), worker.App) {
+		_, isWanted := files[name]
+		path := filepath.Join(folder, name)
+		if isWanted || !filepath.IsLocal(name) || !isOurs(rights.Lstat(path)) {
+			continue
+		}
+		if err := rights.Remove(path); err != nil {
+			return err
 		}
 	}
 	for name := range files {
@@ -48,6 +46,20 @@ func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
 		}
 	}
 	return WriteSecretFiles(folder, files)
+}
+
+// listRemovedFiles returns the secret files that an app has had, and that no app of its project has now. They share their folders.
+func listRemovedFiles(state *spec.Cluster, app string) (names []string) {
+	for _, past := range state.History[app] {
+		for key := range past.App.Process.SecretEnv {
+			name, isFile := strings.CutPrefix(key, spec.SecretFilePrefix)
+			isInUse := func(other spec.App) bool { return !other.Stopped && other.HasVariable(key) }
+			if isFile && !slices.Contains(names, name) && !slices.ContainsFunc(state.AppsOf(past.App.ProjectName()), isInUse) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // removeDeployedFile lets a secret replace the file of that name in an older release, to which a rollback has returned.

@@ -2,7 +2,7 @@ package assets
 
 import (
 	"context"
-	"maps"
+	"path"
 	"slices"
 
 	"meshnode/node/portable/api"
@@ -22,6 +22,12 @@ func (mgr *Manager) handleFindFiles(ctx context.Context, _ api.Request, query ap
 	if err != nil {
 		return nil, api.Errorf(api.CodeFailed, "deploy again", "the release's files cannot be read: %v", err)
 	}
-	files := maps.Collect(b.regularFiles())
-	return slices.DeleteFunc(query.Paths, func(name string) bool { _, exists := files[name]; return !exists }), nil
+	found := make(map[string]bool)
+	for name := range b.regularFiles() {
+		found[name] = true
+		for dir := path.Dir(name); dir != "." && !found[dir+"/"]; dir = path.Dir(dir) {
+			found[dir+"/"] = true
+		}
+	}
+	return slices.DeleteFunc(query.Paths, func(name string) bool { return !found[name] }), nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"meshnode/node/host/rights"
+	"meshnode/node/portable/secrets"
 	"meshnode/node/portable/text/shellline"
 	"meshnode/store/spec"
 )
@@ -32,18 +33,12 @@ func (p *workerProcess) readFile(name string) string {
 	return string(text)
 }
 
-var (
-	envLineRE = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*` +
-		`(?:"((?:\\.|[^"\\])*)"|'([^']*)'|\x60([^\x60]*)\x60|([^#\n]*))`)
-	referenceRE = regexp.MustCompile(`\\\$|\$\{\w+\}|\$[A-Za-z_]\w*`)
-)
+var referenceRE = regexp.MustCompile(`\\\$|\$\{\w+\}|\$[A-Za-z_]\w*`)
 
-// parseEnvFile reads the format that Node.js and dotenv share.
 func parseEnvFile(text string) *variables {
 	v := &variables{values: make(map[string]string)}
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")
-	for _, found := range envLineRE.FindAllStringSubmatch(strings.ReplaceAll(text, "\x00", ""), -1) {
-		v.set(found[1], strings.ReplaceAll(found[2], `\n`, "\n")+found[3]+found[4]+strings.TrimSpace(found[5]))
+	for _, variable := range secrets.ListEnvVariables([]byte(text)) {
+		v.set(variable.Name, strings.ReplaceAll(variable.Value, "\x00", "")) // no process could start with it
 	}
 	return v
 }

@@ -40,7 +40,7 @@ func DetectForAppFile(dir string) (Recipe, error) {
 		return r, nil
 	}
 	result, err := trial.TryFolder(dir,
-		api.FilesTrial{Root: r.Root, IsBuilt: project.HasBuildScript(dir), Base: r.Base, Fallback: r.Fallback})
+		api.FilesTrial{Root: r.Root, IsBuilt: project.HasBuildScript(dir), Base: r.Base, Fallback: r.Fallback}, nil)
 	if err == nil && len(result.Faults) > 0 && result.Faults[0].IsPrivateFile() {
 		err = fmt.Errorf("%s, which a static site would publish", result.Faults[0])
 	}

@@ -86,10 +86,9 @@ func (d projectDir) astroLacksHost(hosts []string) bool {
 
 // hasPublicURL reports whether the first env file that sets a variable gives it an address other than a developer's.
 func (d projectDir) hasPublicURL(name string) bool {
-	setting := regexp.MustCompile(`(?m)^(?:export +)?` + name + ` *=.*`)
 	for _, file := range project.ListDotenvFiles() {
-		if line := setting.FindString(project.ReadText(d.dir, file)); line != "" {
-			return !strings.Contains(line, "//localhost") && !strings.Contains(line, "//127.")
+		if value, isSet := project.ReadEnvFile(d.dir, file)[name]; isSet {
+			return !strings.Contains(value, "//localhost") && !strings.Contains(value, "//127.")
 		}
 	}
 	return false

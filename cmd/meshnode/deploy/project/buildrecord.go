@@ -49,10 +49,13 @@ func (r BuildRecord) Adopt(o Output) {
 	}
 }
 
-func (r BuildRecord) writeState(text string) {
-	dir := filepath.Dir(string(r))
-	if home := filepath.Dir(filepath.Dir(dir)); r != "" && stat.MayExist(home) && os.MkdirAll(dir, 0o700) == nil {
-		_ = wholefile.Write(string(r), []byte(text), 0o600) // best effort: modification times are the fallback
+func (r BuildRecord) writeState(text string) { writeCacheFile(string(r), text) }
+
+// writeCacheFile may fail, because a deploy works without its cache.
+func writeCacheFile(name, text string) {
+	dir := filepath.Dir(name)
+	if home := filepath.Dir(filepath.Dir(dir)); name != "" && stat.MayExist(home) && os.MkdirAll(dir, 0o700) == nil {
+		_ = wholefile.Write(name, []byte(text), 0o600)
 	}
 }
 

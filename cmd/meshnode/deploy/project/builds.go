@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"os"
@@ -126,4 +127,16 @@ func (p *Project) ListSettingsFolders() (dirs []string) {
 	}
 	slices.Sort(dirs)
 	return slices.Compact(dirs)
+}
+
+// HasInstallScript reports whether one of the project's own packages runs a script when it is installed.
+func (p *Project) HasInstallScript() bool {
+	dirs := append(p.listAppFolders(), p.FindInstallFolders()...)
+	if IsWorkspace(p.InstallRoot()) {
+		dirs = append(dirs, ListPackages(p.InstallRoot())...)
+	}
+	return len(p.FindInstallFolders()) > 0 && slices.ContainsFunc(dirs, func(dir string) bool {
+		m, _ := ReadManifest(dir) // package.json is optional
+		return cmp.Or(m.Scripts["preinstall"], m.Scripts["install"], m.Scripts["postinstall"], m.Scripts["prepare"]) != ""
+	})
 }

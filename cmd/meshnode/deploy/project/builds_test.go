@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"meshnode/store/spec"
@@ -48,9 +49,10 @@ func TestResultsOfSiblingsStayBehind(t *testing.T) {
 	}
 	p := Project{Root: filepath.Join(top, "apps/api"), Logf: t.Logf}
 	plan := p.PlanServerBuild("make")
-	_, left := p.ExcludeGenerated(t.Context(), plan, os.Environ(), nil)
-	if !slices.Equal(left, []string{"apps/api/dist", "packages/text/dist"}) {
-		t.Errorf("these stay behind: %q", left)
+	selection, err := p.Select(t.Context(), FileRules{Environ: os.Environ(), ServerBuilds: true})
+	left := slices.DeleteFunc(selection.Staying, func(name string) bool { return !strings.HasSuffix(name, "/") })
+	if err != nil || !slices.Equal(left, []string{"apps/api/dist/", "packages/text/dist/"}) {
+		t.Errorf("these stay behind: %q, %v", left, err)
 	}
 	if want := []string{"/apps/api/**/*.map", "!/apps/api/public/**"}; !slices.Equal(plan.Ignore, want) {
 		t.Errorf("the result is packed with %q, want %q", plan.Ignore, want)

@@ -14,8 +14,6 @@ import (
 	"meshnode/store/spec"
 )
 
-var dotenvURLRE = regexp.MustCompile(`(?m)^(?:export +)?(\w+) *= *["']?(\w+://)`)
-
 var bundledScriptRE = regexp.MustCompile(`[ /](dist|build|out|bundle|\.output)(/|\.[cm]?js|$)`)
 
 // ReadClues returns the signs of state in the sources of an app, which has the paths of this machine and lies within root.
@@ -41,8 +39,10 @@ func readSources(root string, app spec.App) evidence.Project {
 	}
 	slices.Sort(p.Packages)
 	// Only URLs count here: a copied example often has a DB_HOST that the app does not use.
-	for _, match := range dotenvURLRE.FindAllStringSubmatch(ReadText(app.Dir, ".env"), -1) {
-		p.Variables[match[1]] = match[2]
+	for name, value := range ReadEnvFile(app.Dir, ".env") {
+		if scheme, _, isURL := strings.Cut(value, "://"); isURL {
+			p.Variables[name] = scheme + "://"
+		}
 	}
 	maps.Copy(p.Variables, app.Env)
 	maps.Copy(p.Variables, app.Process.SecretEnv)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/node/portable/secrets"
 	"meshnode/store/spec"
 )
 
@@ -15,13 +16,16 @@ func ListDotenvFiles() []string {
 	return []string{".env.production.local", ".env.local", ".env.production", ".env"}
 }
 
+// ReadEnvFile returns the variables of a file, which need not exist.
+func ReadEnvFile(dir, name string) map[string]string {
+	return secrets.ParseEnvFile([]byte(ReadText(dir, name)))
+}
+
 // FindDotenvURL returns the file that sets the engine's variable, or "". isRemote is false for what looks like a developer's database.
 func FindDotenvURL(dir string, e spec.Engine) (file string, isRemote bool) {
-	line := regexp.MustCompile(`(?m)^(?:export +)?` + e.Variable() + ` *= *["']?([^\s"']+)`)
 	for _, name := range ListDotenvFiles() {
-		match := line.FindStringSubmatch(ReadText(dir, name))
-		if match != nil {
-			u, err := url.Parse(match[1])
+		if value := ReadEnvFile(dir, name)[e.Variable()]; value != "" {
+			u, err := url.Parse(value)
 			return name, err == nil && strings.Contains(u.Hostname(), ".") && !strings.HasPrefix(u.Hostname(), "127.")
 		}
 	}

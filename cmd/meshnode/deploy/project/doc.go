@@ -6,6 +6,7 @@
 // Errors: messages are worded for the operator. Unreadable workspace and repository files are treated as absent.
 //
 // Read project.go, paths.go (local and server paths), manifest.go, workspace.go and plugandplay.go (Node.js layouts), modules.go,
-// entrypoints.go, scan.go, output.go and buildrecord.go (whether output is current), sources.go (server builds), static.go,
-// variables.go, runtime.go and ownnode.go (Node.js versions), steps.go (migrations), origin.go, then upload.go.
+// entrypoints.go, scan.go, output.go and buildrecord.go (whether output is current), git.go, selection.go, fate.go and written.go (which
+// ignored files are sent), sources.go (server builds), static.go, variables.go, port.go, runtime.go and ownnode.go (Node.js versions),
+// steps.go (migrations), origin.go, then upload.go.
 package project

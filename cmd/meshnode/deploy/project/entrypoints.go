@@ -21,7 +21,7 @@ func MayBeGenerated(ctx context.Context, root, name string, environ []string) bo
 			part == "build" ||
 			part == "lib" ||
 			outputDirRE.MatchString(part)
-	}) || len(runGit(ctx, root, environ, nil, "check-ignore", "--", rel)) > 0)
+	}) || len(runGit(ctx, root, environ, "check-ignore", "--", rel)) > 0)
 }
 
 // ListEntryPoints returns the scripts and folders that must exist for the apps to start.

@@ -114,7 +114,7 @@ func (p *Project) scanFolder(ctx context.Context, build BuildContext, dir string
 	s := &folderScan{Project: p, build: build, dir: dir, entryPoints: p.ListEntryPoints(), tracked: map[string]bool{},
 		ignored: map[string]bool{}, inputs: map[string][]fileTime{}, outputs: map[string]artifact{}}
 	s.git = func(args ...string) []string {
-		out := runGit(ctx, dir, build.Environ, nil, append([]string{"--no-optional-locks"}, args...)...)
+		out := runGit(ctx, dir, build.Environ, append([]string{"--no-optional-locks"}, args...)...)
 		return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 || r == '\n' })
 	}
 	for _, name := range s.git("ls-files", "-z") {

@@ -1,7 +1,6 @@
 package project
 
 import (
-	"bytes"
 	"context"
 	"os"
 	"path"
@@ -9,9 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
-	"meshnode/node/host/processes/tool"
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/appfile"
 	"meshnode/node/portable/bundle"
@@ -31,8 +28,11 @@ type ServerBuild struct {
 
 // listLockFiles returns the lock files in dir, in order of precedence.
 func listLockFiles(dir string) []string {
-	return slices.DeleteFunc([]string{"pnpm-lock.yaml", "yarn.lock", "npm-shrinkwrap.json", "package-lock.json", "bun.lock", "bun.lockb"},
-		func(name string) bool { return !stat.IsRegular(filepath.Join(dir, name)) })
+	return slices.DeleteFunc(lockFileNames(), func(name string) bool { return !stat.IsRegular(filepath.Join(dir, name)) })
+}
+
+func lockFileNames() []string {
+	return []string{"pnpm-lock.yaml", "yarn.lock", "npm-shrinkwrap.json", "package-lock.json", "bun.lock", "bun.lockb"}
 }
 
 func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
@@ -161,9 +161,9 @@ func (p *Project) relativePaths(dirs []string) (out []string) {
 	return out
 }
 
-// ExcludeGenerated returns ignore lines for the files that the server generates itself. omitted lists the folders of earlier
-// output, and those that git ignores. shared lists shared paths (kept across releases) in addition to the apps' own.
-func (p *Project) ExcludeGenerated(ctx context.Context, plan ServerBuild, environ, shared []string) (lines, omitted []string) {
+// ExcludeGenerated returns ignore lines for the files that the server generates itself. shared lists shared paths (kept across releases)
+// in addition to the apps' own.
+func (p *Project) ExcludeGenerated(ctx context.Context, plan ServerBuild, environ, shared []string) (lines []string) {
 	// Given the local .tsbuildinfo, tsc would emit only the files that changed since the local build.
 	lines = []string{"*.tsbuildinfo", "**/.yarn/unplugged", "**/.yarn/install-state.gz", pnpFile, pnpLoader}
 	for _, dir := range plan.Installs {
@@ -174,40 +174,30 @@ func (p *Project) ExcludeGenerated(ctx context.Context, plan ServerBuild, enviro
 			lines = append(lines, exactDirPattern(dir)+name)
 		}
 	}
-	if len(plan.Builds) == 0 {
-		return lines, nil
+	if len(plan.Builds) == 0 || !plan.runsScripts {
+		return lines
 	}
-	var folders []string
-	if plan.runsScripts { // earlier output would be served wherever this build writes nothing
-		scan := p.scanFolder(ctx, BuildContext{Environ: environ, Shared: shared}, filepath.Join(p.Root, p.Subdir), true)
-		folders = slices.DeleteFunc(p.relativePaths(scan.rebuilt), func(name string) bool { return path.Base(name)[0] == '.' })
-	}
-	for _, dir := range slices.Concat([]string{"."}, plan.Builds) { // a build's folder may be a repository of its own
-		for _, folder := range listIgnoredFolders(ctx, filepath.Join(p.Root, dir), environ) {
-			folders = append(folders, path.Join(dir, folder))
+
+	// Earlier output would be served wherever this build writes nothing.
+	scan := p.scanFolder(ctx, BuildContext{Environ: environ, Shared: shared}, filepath.Join(p.Root, p.Subdir), true)
+	for _, folder := range p.relativePaths(scan.rebuilt) {
+		if !p.isShared(folder, shared) && !p.isNamed(folder) {
+			lines = append(lines, exactDirPattern(folder))
 		}
 	}
-	for _, folder := range folders {
-		if !slices.Contains(omitted, folder) && !p.mustUpload(folder, shared) {
-			lines, omitted = append(lines, exactDirPattern(folder)), append(omitted, folder)
-		}
-	}
-	return lines, omitted
+	return lines
 }
 
-func exactDirPattern(dir string) string {
-	return strings.TrimSuffix(path.Join("/", strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)), "/") + "/"
-}
-
-// mustUpload reports whether folder holds the initial contents of a shared path, or a "!" line in the ignore file includes it.
-func (p *Project) mustUpload(folder string, shared []string) bool {
-	if p.isShared(folder, shared) {
-		return true
-	}
+// isNamed reports whether a "!" line in the ignore file includes a folder.
+func (p *Project) isNamed(folder string) bool {
 	return slices.ContainsFunc(p.readIgnoreLines(), func(line string) bool {
 		wanted, ok := strings.CutPrefix(line, "!")
 		return ok && strings.Trim(strings.Replace(wanted, "/**/", "/", 1), "/") == folder
 	})
+}
+
+func exactDirPattern(dir string) string {
+	return strings.TrimSuffix(path.Join("/", strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)), "/") + "/"
 }
 
 // isShared reports whether a path overlaps a shared path, whose first contents come with the release.
@@ -219,31 +209,4 @@ func (p *Project) isShared(name string, shared []string) bool {
 		other = path.Join(p.Subdir, other)
 		return spec.Within(other, name) || spec.Within(name, other)
 	})
-}
-
-// listIgnored returns the untracked files and folders that match a gitignore rule. A folder ends with a slash.
-func listIgnored(ctx context.Context, dir string, environ []string) []string {
-	git := func(input []byte, args ...string) []byte { return runGit(ctx, dir, environ, input, args...) }
-	// ls-files also lists folders that merely contain only ignored files, such as config/.env; check-ignore filters them out.
-	found := git(git(nil, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"), "check-ignore", "-z", "--stdin")
-	return strings.FieldsFunc(string(found), func(r rune) bool { return r == 0 })
-}
-
-// listIgnoredFolders returns the folders that match a gitignore rule and contain no tracked file.
-func listIgnoredFolders(ctx context.Context, dir string, environ []string) (folders []string) {
-	for _, name := range listIgnored(ctx, dir, environ) {
-		folder, ok := strings.CutSuffix(name, "/")
-		if ok && folder != "." && !slices.Contains([]string{"node_modules", ".next", ".nuxt", ".output", ".svelte-kit"},
-			path.Base(folder)) {
-			folders = append(folders, folder)
-		}
-	}
-	return folders
-}
-
-// runGit returns git's output, which is empty if git is missing or dir is not in a repository.
-func runGit(ctx context.Context, dir string, environ []string, input []byte, args ...string) []byte {
-	result, _ := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{"git"}, args...), Dir: dir, Env: environ,
-		Input: bytes.NewReader(input), Time: time.Minute, Size: 8 << 20})
-	return result.Out
 }

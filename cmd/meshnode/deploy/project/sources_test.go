@@ -18,11 +18,11 @@ func TestIgnoreLinesOfAServerBuild(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	for folder, want := range map[string]bool{"web/data": true, "web/up": true, "web/up/in/x": true, "up": false, "docs": false} {
-		if got := p.mustUpload(folder, []string{"up/in"}); got != want {
+		if got := p.isShared(folder, []string{"up/in"}) || p.isNamed(folder); got != want {
 			t.Errorf("%s is needed: got %v, want %v", folder, got, want)
 		}
 	}
-	if lines, _ := p.ExcludeGenerated(t.Context(), ServerBuild{Installs: []string{"[a]"}}, nil, nil); !slices.Contains(lines,
+	if lines := p.ExcludeGenerated(t.Context(), ServerBuild{Installs: []string{"[a]"}}, nil, nil); !slices.Contains(lines,
 		`/\[a]/**/node_modules`) {
 		t.Errorf("got %v, want the modules left out", lines)
 	}

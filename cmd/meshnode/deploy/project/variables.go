@@ -17,11 +17,6 @@ const (
 	DefaultPort    = "3000"
 )
 
-var (
-	readsPortRE    = regexp.MustCompile(`env(\.|\[['"])PORT\b|\$\{?PORT\b`)
-	portFallbackRE = regexp.MustCompile(`\bPORT\b[^\n;]{0,12}(\|\||\?|:-)|\bPORT\s*=\s*\d`)
-)
-
 // AddDefaultVariables sets NODE_ENV, and PORT where it may be needed. Each deploy rebuilds the apps from the app file, which lacks these
 // defaults, so they are added again.
 func (p *Project) AddDefaultVariables() {
@@ -34,9 +29,9 @@ func (p *Project) AddDefaultVariables() {
 			continue
 		}
 		app = withNodeEnv(app, old)
-		if (old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) &&
+		if (HasDefaultPort(old) || old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) &&
 			needsPort(app) {
-			app = withDefaultVariable(app, "PORT", DefaultPort)
+			app = withDefaultVariable(app, "PORT", findDefaultPort(old))
 		}
 		p.Apps[i] = app
 	}
@@ -64,30 +59,10 @@ func LacksNodeEnv(app spec.App) bool {
 }
 
 func withDefaultVariable(app spec.App, name, value string) spec.App {
-	_, isPlain := app.Env[name]
-	_, isSecret := app.Process.SecretEnv[name]
-	if isPlain || isSecret {
+	if app.HasVariable(name) {
 		return app
 	}
-	app.Env = maps.Collect(maps.All(app.Env))
-	app.Env[name] = value
-	return app
-}
-
-// needsPort reports whether an app may fail to listen unless PORT is set. An app with its own default port keeps that port.
-func needsPort(app spec.App) bool {
-	if !appfile.StartsNode(app.Command) ||
-		len(app.Listen) > 0 ||
-		app.LooksLikeStep() ||
-		(app.Mode != "" && app.Mode != spec.ModeAuto) {
-		return false
-	}
-	m, _ := ReadManifest(app.Dir)
-	text := strings.Join(app.Command, " ") + "\n" + ReadText("/", scriptArg(app.Command))
-	if slices.Contains(app.Command, "start") {
-		text += m.Scripts["start"] + "\n" + ReadText(app.Dir, strings.Fields(m.Scripts["start"])...)
-	}
-	return !portFallbackRE.MatchString(text) && (app.Web.IsSite() || readsPortRE.MatchString(text))
+	return app.WithVariable(name, value, false)
 }
 
 var (
@@ -145,7 +120,7 @@ func BuildVariables(apps []spec.App) (env []string) {
 	}
 	values := MergeBuildEnv(apps, FindBuildOwner(apps))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if name != "PORT" || values[name] != DefaultPort {
+		if name != "PORT" || (values[name] != DefaultPort && !slices.ContainsFunc(apps, HasDefaultPort)) {
 			env = append(env, name+"="+values[name])
 		}
 	}

@@ -18,8 +18,10 @@ import (
 type AppFile struct {
 	Profile string // selects the variables of env_<Profile>
 	Only    string // some of its apps, like api,mailer
-	// SwitchEnv lets Profile replace the one that the apps run with.
+	// SwitchEnv lets Profile replace the one that the apps run with, and this machine's values replace the stored ones.
 	SwitchEnv bool
+	UpdateEnv bool // only the latter, as in PM2
+	KeepEnv   bool // the stored values stay
 
 	names   bool                // only the names of the apps are wanted
 	dir     string              // where relative paths start; empty = the working directory

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 
@@ -98,11 +99,13 @@ func TestStageIsKeptApartFromItsOriginal(t *testing.T) {
 	original := spec.App{Name: "web", Dir: "/srv", Command: []string{"node"},
 		Env: map[string]string{"DB": "db://a", "CACHE": "db://b", "MODE": "x"}}
 	original.Process.SecretEnv, original.Release = map[string]string{"KEY": "k"}, 3
-	app, err := newStagedCopy(d.Caller, original, "qa")
+	d.Stage, d.SharedEnv = "qa", []string{"CACHE"}
+	app, err := d.newStagedCopy(original)
 	if err != nil ||
 		app.Name != "web-qa" ||
 		len(app.Process.SecretEnv) > 0 ||
-		!strings.Contains(said.String(), "of web (KEY)") {
+		!maps.Equal(app.Env, map[string]string{"CACHE": "db://b"}) ||
+		!strings.Contains(said.String(), "of web (KEY, DB, MODE)") {
 		t.Errorf("got %+v, %v, and %q", app, err, said)
 	}
 }

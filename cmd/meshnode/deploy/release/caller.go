@@ -21,6 +21,7 @@ type Caller struct {
 	Stdin   io.Reader
 	Output  io.Writer                        // gets what builds and app files print
 	Logf    func(format string, args ...any) // gets progress and warnings
+	Confirm func(question string) bool       // nil if nobody is there to answer
 }
 
 // UsageError is a mistake in the request, for which the command's help is useful.
@@ -46,6 +47,11 @@ func (c Caller) Getenv(name string) string {
 		}
 	}
 	return ""
+}
+
+// isCI reports whether the command runs in CI, which most services say by this variable.
+func (c Caller) isCI() bool {
+	return !slices.Contains([]string{"", "0", "false"}, strings.ToLower(c.Getenv("CI")))
 }
 
 // LogWarnings reports the warnings of an app file or of flags.

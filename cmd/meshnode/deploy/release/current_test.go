@@ -15,7 +15,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// builtProject is a folder whose build writes dist/main.js.
+// builtProject is a folder of CI, whose build writes dist/main.js.
 type builtProject struct {
 	*draft
 	t      *testing.T
@@ -29,7 +29,7 @@ func listInputs() []string {
 
 func newBuiltProject(t *testing.T, hasGit bool) builtProject {
 	d, _ := newTestDraft(t)
-	d.Environ = []string{"PATH=" + os.Getenv("PATH"), "XDG_CACHE_HOME=" + t.TempDir(), "VITE_API=a"}
+	d.Environ = []string{"PATH=" + os.Getenv("PATH"), "XDG_CACHE_HOME=" + t.TempDir(), "VITE_API=a", "CI=true"}
 	d.folder.Apps = []spec.App{{Name: "web", Dir: d.Dir, Command: []string{"node", d.Dir + "/dist/main.js"}}}
 	p := builtProject{d, t, hasGit}
 	p.write("package.json", `{"scripts": {"build": "tsc"}}`)
@@ -151,6 +151,16 @@ func TestWhatFollowsABuild(t *testing.T) {
 		choice, _ := p.decide()
 		if (choice.Place == "") != isCurrent {
 			t.Errorf("%s: %+v", script, choice)
+		}
+	}
+}
+
+func TestLaptopsOwnOutputIsNotTrusted(t *testing.T) {
+	for hasGit, want := range map[bool]string{true: BuildOnServer, false: ""} {
+		p := newBuiltProject(t, hasGit)
+		p.Environ = append(p.Environ, "CI=")
+		if choice, _ := p.decide(); choice.Place != want {
+			t.Errorf("with git: %t: %+v", hasGit, choice)
 		}
 	}
 }

@@ -51,6 +51,9 @@ func DecideBuild(f Facts) (BuildChoice, error) {
 		return BuildChoice{Reason: "no app uses a package.json"}, nil
 	}
 	reason := f.findRebuildReason()
+	if reason == "" && f.Unexplained != "" {
+		reason = "only a build can tell which ignored files, such as " + f.Unexplained + ", belong to the release"
+	}
 	switch {
 	case reason == "" && f.Missing != "" && !f.IsStatic:
 		return choice, usagef("there is no file %s, and package.json has no script \"build\" that would make it", f.Missing)
@@ -90,7 +93,9 @@ func (f Facts) chooseServer() BuildChoice {
 
 func (f Facts) mayMoveToServer() bool { return f.explicitBuildOn() == "" && f.HasLockFile }
 
-func (f Facts) needsInstall() bool { return f.ModulesProblem != "" || !f.IsInstalled }
+func (f Facts) needsInstall() bool {
+	return f.ModulesProblem != "" || !f.IsInstalled || (f.HasInstallScript && f.Unexplained != "")
+}
 
 // findRebuildReason returns why the folder cannot be deployed as it is, or "".
 func (f Facts) findRebuildReason() string {

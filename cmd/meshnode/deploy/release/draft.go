@@ -35,6 +35,10 @@ type draft struct {
 	impliedVariables []string // names of those that the recipe has set
 	inheritsNumber   bool     // the app takes its settings from one whose number of workers the operator has named
 
+	offers    []offer    // the variables that come from outside the commit
+	siblings  []spec.App // all apps of the project, as they run
+	isSettled bool
+
 	decisions []Decision
 	notes     []string     // held back until this draft is known to be the final one
 	printed   bytes.Buffer // by the app file; held back too
@@ -99,6 +103,9 @@ func (d *draft) load(ctx context.Context) error {
 		load = d.loadFromAppFile
 	}
 	if err := load(ctx); err != nil {
+		return err
+	}
+	if err := d.fetchSiblings(ctx); err != nil {
 		return err
 	}
 	if err := d.shapePreview(ctx); err != nil {

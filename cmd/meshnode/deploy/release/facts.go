@@ -34,6 +34,9 @@ type Facts struct {
 
 	HasBuildScript, BuildMayUseDatabase bool
 	Output                              project.Output
+
+	HasInstallScript bool
+	Unexplained      string // something that git ignores, and that those scripts may have written
 }
 
 // BuildHistory is what earlier deploys mean for a build.
@@ -95,7 +98,13 @@ func (d *draft) inspect(ctx context.Context) (f Facts, err error) {
 	if f.HasBuildScript {
 		f.Output = p.CheckOutput(ctx, d.describeBuild(f))
 	}
-	return f, nil
+
+	f.HasInstallScript = p.HasInstallScript() && !f.IsStandalone
+	isRecorded := f.BuildOn == BuildHere && d.describeBuild(f).Record.ReadWritten(d.Stage).IsWhole
+	if (f.expectsOutput() || f.HasInstallScript) && !isRecorded {
+		f.Unexplained, err = d.findUnexplained(ctx)
+	}
+	return f, err
 }
 
 func (d *draft) describeBuild(f Facts) project.BuildContext {

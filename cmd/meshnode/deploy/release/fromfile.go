@@ -47,12 +47,15 @@ func (d *draft) loadFromAppFile(ctx context.Context) (err error) {
 		return err
 	}
 	d.useClusterNames(p.Apps)
+	origins := d.readOrigins(ctx, trace)
+	d.offers = origins.listOffers(p.Apps)
 	p.Current, err = FetchCurrent(ctx, d.Client, p.Apps)
 	if err != nil {
 		return err
 	}
-	err = d.addPredecessors(ctx)
+	err = cmp.Or(d.addPredecessors(ctx), d.fetchSiblings(ctx))
 	d.keepScriptSettings()
+	d.keepLackingVariables(origins)
 	err = errors.Join(err, d.refuseLostHosts(ctx), d.file.CheckProfile(p.Apps, p.Current), d.resolveSettings(ctx))
 	if err == nil {
 		err = d.completePM2File(ctx)

@@ -150,7 +150,7 @@ func (d *draft) fetchPreviousApp(ctx context.Context, name string) (old spec.App
 	old = evidence.Withdraw(old) // chooseScaling restores the choice
 	desc, err = api.Ask(ctx, d.Client, api.OpDescribe, api.None{}, old.Name)
 	if err == nil && !known {
-		old, err = newStagedCopy(d.Caller, old, d.Stage)
+		old, err = d.newStagedCopy(old)
 	}
 	return d.folder.Localize(old), desc, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,7 +29,10 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 	b.Logf("%s", command)
 	dir := b.findBuildFolder()
 	line, env := b.prepareLocalCommand(ctx, dir, command)
-	env, err := b.hideProduction(ctx, dir, env)
+	env, err := b.hideStayingVariables(ctx, env)
+	if err == nil {
+		env, err = b.hideProduction(ctx, dir, env)
+	}
 	if err != nil {
 		return err
 	}
@@ -52,6 +56,9 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("build: %w", err)
+	}
+	if !b.isBuiltOnPurpose() {
+		b.written = build.Record.RecordWritten(project.CommonFolder([]string{dir, p.InstallRoot()}), b.Stage, begun)
 	}
 	return nil
 }
@@ -124,8 +131,54 @@ func (b *builder) prepareLocalCommand(ctx context.Context, dir, command string) 
 		m, _ := project.ReadManifest(dir)
 		line, env = shellline.ClearNodeEnvOfInstalls(command), append(env, shellline.DevPackagesEnv(command, m.Scripts)...)
 	}
-	// The shell's variables override the app's.
-	return line, append(append(env, b.Environ...), "PATH="+b.Getenv("PATH")+":"+filepath.Join(dir, "node_modules/.bin"))
+	return line, append(b.addShell(env), "PATH="+b.Getenv("PATH")+":"+filepath.Join(dir, "node_modules/.bin"))
+}
+
+// addShell lets only the shell of CI override the app's variables, because the output has them built in.
+func (b *builder) addShell(variables []string) []string {
+	if b.isCI() {
+		return slices.Concat(variables, b.Environ)
+	}
+
+	own := secrets.ParseEnviron(variables)
+	for name, value := range secrets.ParseEnviron(b.Environ) {
+		if ownValue, isSet := own[name]; isSet && ownValue != value && slices.Contains(b.listBuildVariables(), name+"="+ownValue) {
+			b.Logf("the build gets the app's %s, and not that of your shell; to change it: -env %[1]s=VALUE", name)
+		}
+	}
+	return slices.Concat(b.Environ, variables)
+}
+
+// hideStayingVariables keeps what frameworks build into pages from coming out of env files that stay here. A stage gets none of their
+// variables. Each gets the value of the files that are sent, since a variable outranks every file.
+func (b *builder) hideStayingVariables(ctx context.Context, environ []string) ([]string, error) {
+	rules := b.newFileRules()
+	selection, err := b.folder.Select(ctx, rules)
+	if err != nil || selection.IsAsIs {
+		return environ, err
+	}
+
+	sent, staying := make(map[string]string), make(map[string]string)
+	for _, dir := range b.folder.ListSettingsFolders() {
+		for _, file := range slices.Backward(append([]string{".env." + b.Stage}, project.ListDotenvFiles()...)) {
+			name, _ := filepath.Rel(b.folder.Root, filepath.Join(dir, file)) // both are absolute
+			if selection.IsLocal(name) && !slices.Contains(b.listNamedFiles(), name) {
+				maps.Copy(staying, project.ReadEnvFile(dir, file))
+			} else {
+				maps.Copy(sent, project.ReadEnvFile(dir, file))
+			}
+		}
+	}
+
+	given := secrets.ParseEnviron(environ)
+	for _, name := range slices.Sorted(maps.Keys(staying)) {
+		_, isGiven := given[name]
+		isHidden := secrets.IsPublic(name) || (b.Stage != "" && !slices.Contains(rules.SharedEnv, name) && !b.AllowProductionSecrets)
+		if isHidden && !isGiven {
+			environ = append(environ, name+"="+sent[name])
+		}
+	}
+	return environ, nil
 }
 
 func (d *draft) readGitRevision(ctx context.Context) string {

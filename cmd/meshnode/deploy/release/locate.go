@@ -29,13 +29,14 @@ type source struct {
 	hasUsualFile  bool           // an app file would be used without that command too
 	scriptProject string         // the project that has run this folder without an app file, if any
 
+	answers map[string]bool // see settler
 	preview *api.Preview
 	stdin   bytes.Buffer // what has been read of an app file on standard input
 	server  *api.Builder // cached by fetchBuilderInfo
 }
 
 func locate(ctx context.Context, c Caller, request Request) (*source, error) {
-	s := &source{Request: request, caller: c, name: request.Target}
+	s := &source{Request: request, caller: c, name: request.Target, answers: make(map[string]bool)}
 	info, err := os.Stat(c.absPath(s.name))
 	if s.name != "" && err == nil && info.IsDir() {
 		s.caller.Dir, s.name, s.isFolderNamed = c.absPath(s.name), "", true

@@ -25,6 +25,13 @@ func (d *draft) planRelease(ctx context.Context, apps []spec.App) (planning.Plan
 	for _, old := range d.folder.Current {
 		current[old.Name] = old
 	}
+	for i, app := range apps {
+		old := d.folder.Current[app.Name]
+		if old.StaysStopped() && !app.Stopped {
+			apps[i].Stopped = true // also under a new name
+			d.Logf("%s stays stopped; to run it: meshnode start %s", app.Name, api.ShellQuote(app.Name))
+		}
+	}
 	return d.MakePlan(ctx, current, apps, o)
 }
 

@@ -150,8 +150,8 @@ func (d *draft) completePM2File(ctx context.Context) error {
 	for i, app := range d.folder.Apps {
 		for _, variable := range slices.Backward(file.Variables) {
 			name, value, _ := strings.Cut(variable, "=")
-			if !hasVariable(app, name) { // as in PM2, the file's own value wins
-				app = withVariable(app, name, value)
+			if !app.HasVariable(name) { // as in PM2, the file's own value wins
+				app = app.WithVariable(name, value, false)
 			}
 		}
 		d.folder.Apps[i] = app

@@ -80,7 +80,7 @@ func (s pm2Settings) applyTo(app, named spec.App) spec.App {
 		_, isSet := app.Env[name]
 		if isVariable &&
 			!isSecret &&
-			!hasVariable(named, name) &&
+			!named.HasVariable(name) &&
 			(s.hasChanged(key) || !isSet) {
 			app.Env[name] = s.now[key]
 		}

@@ -21,6 +21,10 @@ func (s *source) openPreview(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	err = s.shareWithPreviews(ctx, of)
+	if err != nil {
+		return err
+	}
 	preview, err := api.Ask(ctx, s.caller.Client, api.OpOpenPreview, api.PreviewRequest{Of: of, Name: s.Stage, DryRun: s.DryRun})
 	if err != nil {
 		return err
@@ -28,6 +32,20 @@ func (s *source) openPreview(ctx context.Context) error {
 	s.Project = of
 	s.preview = &preview
 	return nil
+}
+
+// shareWithPreviews stores -shared-env for all previews of the project. A certificate for previews cannot, so it needs the flag each time.
+func (s *source) shareWithPreviews(ctx context.Context, of string) error {
+	if len(s.SharedEnv) == 0 || s.DryRun {
+		return nil
+	}
+	limit, err := FindLimit(ctx, s.caller.Client)
+	if err != nil || limit != "" {
+		return err
+	}
+
+	_, err = api.Ask(ctx, s.caller.Client, api.OpPreviewSettings, api.PreviewSettingsRequest{Of: of, Shared: s.SharedEnv})
+	return err
 }
 
 func (s *source) findProduction(ctx context.Context) (string, error) {
@@ -53,8 +71,7 @@ func (d *draft) shapePreview(ctx context.Context) error {
 		}
 		app = d.preview.Shape(app)
 		for _, name := range d.preview.Secrets {
-			stored := spec.App{Process: spec.Process{SecretEnv: map[string]string{name: spec.Masked}}}
-			app = app.WithSetting(spec.VariableOverride+name, stored)
+			app = app.WithVariable(name, spec.Masked, true)
 		}
 		err := MaskUnchangedSecrets(ctx, d.Client, app)
 		if err != nil {

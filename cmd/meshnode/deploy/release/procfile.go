@@ -117,6 +117,9 @@ func (d *draft) addProcfileApps(ctx context.Context,
 		if err != nil {
 			return loadError{usagef("the line %s of the Procfile: %v", process.Name, err)}
 		}
+		for _, variable := range d.Options.ListVariables() { // a flag of this deploy outranks an earlier one
+			app = app.WithSettingOf(spec.VariableOverride+variable, web)
+		}
 		if !known && !process.IsStep() { // steps (run once per deploy) get their paths from ShareWithSteps
 			app.Bundle.SharedPaths = slices.DeleteFunc(slices.Clone(web.Bundle.SharedPaths), d.folder.MayBeSavedByRename)
 		}

@@ -20,7 +20,7 @@ type Request struct {
 	Only      string         // some apps of the app file, like api,mailer
 	Stage     string
 	IsPreview bool // Stage names a preview
-	// SharedEnv changes which variables the stage may have in common with production; see UpdateSharedEnv.
+	// SharedEnv changes which variables and ignored paths the stage may have in common with production.
 	SharedEnv []string
 	Project   string // overrides the folder's identity
 
@@ -35,7 +35,7 @@ type Request struct {
 
 	Schedules *bool // whether the jobs of a stage run on their schedules; nil to keep the choice of the last deploy
 
-	DryRun, LeaveFiles, SplitData, SwitchEnv, AllowProductionSecrets, Isolate bool
+	DryRun, LeaveFiles, SplitData, SwitchEnv, KeepEnv, AllowProductionSecrets, Isolate bool
 }
 
 // Decision is one thing that Prepare has chosen, and why.
@@ -88,10 +88,14 @@ func prepare(ctx context.Context, c Caller, src *source, request Request) (*Rele
 	if err := b.addSecretFiles(ctx, apps); err != nil {
 		return nil, err
 	}
+	b.choosePorts(apps)
 	if err := b.folder.CheckSharedFiles(apps); err != nil {
 		return nil, UsageError{err}
 	}
 	if err := b.completeRelease(ctx, apps); err != nil {
+		return nil, err
+	}
+	if err := b.checkLostFiles(ctx, apps); err != nil {
 		return nil, err
 	}
 	if err := b.tryStaticSite(ctx, apps); err != nil {
@@ -113,10 +117,11 @@ type builder struct {
 	// What the release needs besides the project's files: Node.js version ranges, tools, and the build's output.
 	tools, outputs []string
 	node           api.NodeChoice
-	untracked      project.Untracked
-	localFiles     []string          // the first few that stay on this machine
-	secretFiles    map[string]string // env files, as entries of spec.Process.SecretEnv
-	modulesFor     string            // the Node.js version that the uploaded native modules need, if any
+	written        project.Written // by builds on this machine
+	selection      project.Selection
+	private        map[string][]byte // the contents of its settings, by path
+	offeredFiles   map[string]offer
+	modulesFor     string // the Node.js version that the uploaded native modules need, if any
 }
 
 // loadAndBuild returns the project's apps, after any build on this machine.
@@ -125,6 +130,9 @@ func loadAndBuild(ctx context.Context, src *source) (*builder, error) {
 	b := &builder{draft: d}
 	if err == nil { // an unauthorized caller fails before the build, but after the apps are known, so that the audit log names them
 		_, err = api.Ask(ctx, d.Client, api.OpMissingChunks, api.ChunkNames{})
+	}
+	if err == nil && d.loadErr == nil {
+		err = d.settleVariables(ctx)
 	}
 	if err == nil {
 		b.facts, err = d.inspect(ctx)
@@ -147,9 +155,14 @@ func loadAndBuild(ctx context.Context, src *source) (*builder, error) {
 	b.announceChoice()
 	if b.choice.Place == BuildHere {
 		err = b.runLocalBuild(ctx)
+	} else if b.facts.BuildOn == BuildHere {
+		b.written = b.describeBuild(b.facts).Record.ReadWritten(b.Stage)
 	}
 	if err == nil && loadsAgain {
 		b.draft, err = src.loadBuilt(ctx)
+	}
+	if err == nil {
+		err = b.settleVariables(ctx)
 	}
 	if err != nil {
 		return nil, err

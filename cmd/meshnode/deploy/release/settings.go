@@ -2,6 +2,7 @@ package release
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -15,19 +16,99 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 	p := &d.folder
 	given := appfile.Given{Flags: d.flags, Environ: d.Environ, Shared: d.Shared, ResetShared: d.ResetShared, Build: d.Build,
 		Subdir: p.Subdir, KeepsInferred: func(old spec.App) bool { return d.keepInferredFlags(ctx, old) }}
-	withHosts := slices.Clone(p.Apps)
+	current := d.inheritProjectSettings()
+	withoutFlags := slices.Clone(p.Apps)
 	for i, app := range p.Apps {
-		resolved, _ := appfile.Resolve(p.Current[app.Name], appfile.Given{File: &app}) // ResolveSettings reports the error
-		withHosts[i] = resolved.App
+		resolved, _ := appfile.Resolve(current[app.Name], appfile.Given{File: &app}) // ResolveSettings reports the error
+		withoutFlags[i] = resolved.App
 	}
-	if !d.flags.ChooseSite(withHosts, len(d.file.header.Names)) && d.flags.IsSet("host") {
+	if !d.flags.ChooseSite(withoutFlags, len(d.file.header.Names)) && d.flags.IsSet("host") {
 		d.Logf("warning: -host is not used, as it is not clear which app is the site; give that app hosts in %s", p.File)
 	}
-	if err := d.ResolveSettings(p.Apps, p.Current, given); err != nil {
+
+	if err := d.resolveApps(p.Apps, current, given, d.offers); err != nil {
 		return UsageError{err}
 	}
-	warnOfMissingVariables(d.Caller, p.Apps, p.Current)
+	if d.Only == "" {
+		d.LimitRotation(d.flags, p.Apps, withoutFlags)
+	}
 	return nil
+}
+
+// LimitRotation keeps a secret that flags replace from reaching the apps that have not had it.
+func (c Caller) LimitRotation(flags *appfile.Flags, apps, before []spec.App) {
+	limited := flags.LimitRotation(apps, before, c.Environ)
+	for _, name := range slices.Sorted(maps.Keys(limited)) {
+		c.Logf("%s goes only to the apps that have it (%s); to give it to another, use -only", name, strings.Join(limited[name], ", "))
+	}
+}
+
+// fetchSiblings fetches the apps of the project that this deploy does not name.
+func (d *draft) fetchSiblings(ctx context.Context) error {
+	record, _ := d.id.cluster.Find(d.id.Project)
+	if d.siblings != nil || len(record.Apps) == 0 {
+		return nil
+	}
+
+	var names []string
+	for _, app := range record.Apps {
+		if old, isKnown := d.folder.Current[app.Name]; isKnown && old.Name == app.Name {
+			d.siblings = append(d.siblings, old)
+		} else {
+			names = append(names, app.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	others, err := d.Client.Apps(ctx, names)
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if !others[name].IsDatabase() {
+			d.siblings = append(d.siblings, others[name])
+		}
+	}
+	return err
+}
+
+// inheritProjectSettings returns the running apps, and for each new one the variables that flags have set for the whole project.
+func (d *draft) inheritProjectSettings() map[string]spec.App {
+	current := maps.Collect(maps.All(d.folder.Current))
+	names := d.listProjectVariables()
+	for _, app := range d.folder.Apps {
+		if _, isKnown := current[app.Name]; isKnown {
+			continue
+		}
+
+		var inherited spec.App
+		for _, name := range names {
+			if !app.HasVariable(name) {
+				inherited = inherited.WithSettingOf(spec.VariableOverride+name, d.siblings[0])
+			}
+		}
+		current[app.Name] = inherited
+	}
+	return current
+}
+
+// listProjectVariables leaves out a secret that the app file gives to single apps, because a flag has only rotated that.
+func (d *draft) listProjectVariables() (names []string) {
+	if len(d.siblings) == 0 {
+		return nil
+	}
+
+	first := d.siblings[0]
+	for _, key := range first.Overrides {
+		name, isVariable := strings.CutPrefix(key, spec.VariableOverride)
+		lacks := func(app spec.App) bool {
+			return !slices.Contains(app.Overrides, key) || app.Variable(name) != first.Variable(name)
+		}
+		lists := func(app spec.App) bool { _, isListed := app.Process.SecretEnv[name]; return isListed }
+		if isVariable && !slices.ContainsFunc(d.siblings, lacks) && !slices.ContainsFunc(d.folder.Apps, lists) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // keepInferredFlags is for apps of early versions of meshnode, which stored neither the flags nor the origin of a deploy.
@@ -42,17 +123,21 @@ func (d *draft) keepInferredFlags(ctx context.Context, old spec.App) bool {
 	return true
 }
 
-// ResolveSettings gives the apps of a file what the flags of this and earlier commands have set.
-func (c Caller) ResolveSettings(apps []spec.App, current map[string]spec.App, given appfile.Given) error {
+// resolveApps gives the apps of a file what the flags of this and earlier commands have set.
+func (c Caller) resolveApps(apps []spec.App, current map[string]spec.App, given appfile.Given, offers []offer) error {
 	for i, app := range apps {
 		given.File = &app
 		resolved, err := appfile.Resolve(current[app.Name], given)
 		if err != nil {
 			return err
 		}
-		if len(resolved.Overridden) > 0 {
+
+		overridden := slices.DeleteFunc(resolved.Overridden, func(key string) bool { // the settler decides about an offer
+			return slices.ContainsFunc(offers, func(o offer) bool { return o.app == app.Name && spec.VariableOverride+o.name == key })
+		})
+		if len(overridden) > 0 {
 			c.Logf("%s: the app file's %s is overridden by an earlier flag; to use the file's value, see: meshnode help change",
-				app.Name, strings.Join(resolved.Overridden, ", "))
+				app.Name, strings.Join(overridden, ", "))
 		}
 		c.LogResolved(resolved)
 		apps[i] = resolved.App
@@ -60,31 +145,23 @@ func (c Caller) ResolveSettings(apps []spec.App, current map[string]spec.App, gi
 	return nil
 }
 
-// warnOfMissingVariables warns if a new app lacks variables that flags gave all others. It inherits none: secrets are encrypted per app.
-func warnOfMissingVariables(c Caller, apps []spec.App, current map[string]spec.App) {
-	counts, deployed := make(map[string]int), 0
-	for _, app := range apps {
-		if _, known := current[app.Name]; !known {
-			continue
-		}
-		deployed++
-		for _, key := range app.Overrides {
-			if name, isVariable := strings.CutPrefix(key, spec.VariableOverride); isVariable {
-				counts[name]++
-			}
-		}
+// ResolveInPlace completes the apps of a file that run without a deploy, and returns them as they run. check may refuse them first.
+func (f *AppFile) ResolveInPlace(ctx context.Context, c Caller, apps []spec.App, flags *appfile.Flags, check func(api.Apps) error) (
+	api.Apps, error,
+) {
+	offers := origins{fromShell: f.header.FromShell, isSelfContained: true}.listOffers(apps)
+	current, err := FetchCurrent(ctx, c.Client, apps)
+	if err != nil {
+		return nil, err
 	}
-	for _, app := range apps {
-		missing := slices.DeleteFunc(slices.Sorted(maps.Keys(counts)), func(name string) bool {
-			_, plain := app.Env[name]
-			_, secret := app.Process.SecretEnv[name]
-			return plain || secret || counts[name] < deployed
-		})
-		if len(missing) > 0 {
-			c.Logf("warning: the new app %s lacks %s, which the other apps got from flags; give -env or -secret-env again", app.Name,
-				strings.Join(missing, ", "))
-		}
+
+	err = errors.Join(check(current), f.CheckProfile(apps, current), c.resolveApps(apps, current, appfile.Given{Flags: flags}, offers))
+	if err != nil {
+		return nil, err
 	}
+
+	s := settler{Caller: c, current: current, replacesAll: f.SwitchEnv || f.UpdateEnv, keepsAll: f.KeepEnv, answers: make(map[string]bool)}
+	return current, s.settle(ctx, apps, offers)
 }
 
 // FetchCurrent returns those of the apps that the cluster has, by name, as it has them.

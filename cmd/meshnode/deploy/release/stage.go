@@ -56,16 +56,27 @@ func (d *draft) stageApps(ctx context.Context, apps []spec.App) error {
 	return nil
 }
 
-// newStagedCopy returns the app for a stage's first deploy without an app file: the original, minus secrets and runtime state (Standing).
-func newStagedCopy(c Caller, original spec.App, stage string) (spec.App, error) {
-	app, err := appfile.CopyForStage(original, original, stage)
+// newStagedCopy returns the app for a stage's first deploy without an app file. It runs as the original does, and has none of its settings
+// but the shared variables.
+func (d *draft) newStagedCopy(original spec.App) (spec.App, error) {
+	app, err := appfile.CopyForStage(original, original, d.Stage)
 	if len(original.Secrets()) > len(original.Process.SecretEnv) {
 		return app, usagef("the passwords of %s cannot be copied; describe it in an app file: meshnode init -yaml", original.Name)
 	}
-	if names := app.SecretVariables(); len(names) > 0 {
-		c.Logf("%s does not get the secrets of %s (%s); set separate ones with -secret-env", app.Name, original.Name,
-			strings.Join(names, ", "))
+
+	withheld := app.SecretVariables()
+	for _, name := range slices.Sorted(maps.Keys(original.Env)) {
+		if !slices.Contains(original.Defaults, spec.VariableOverride+name) && !slices.Contains(d.listSharedEnv(), name) {
+			delete(app.Env, name)
+			withheld = append(withheld, name)
+		}
 	}
+	if len(withheld) > 0 {
+		d.Logf("%s does not get the variables of %s (%s); give it its own with -env and -secret-env", app.Name, original.Name,
+			strings.Join(withheld, ", "))
+	}
+
+	app.Web.Rules.RequestHeaders = nil // they often carry a token
 	app.Process.SecretEnv, app.Standing = nil, spec.Standing{}
 	return app, err
 }
@@ -73,24 +84,13 @@ func newStagedCopy(c Caller, original spec.App, stage string) (spec.App, error) 
 // listSharedEnv returns the variables that the stage may have in common with production: those of earlier commands, changed by -shared-env.
 func (d *draft) listSharedEnv() []string {
 	var names []string
+	if d.preview != nil {
+		names = slices.Clone(d.preview.Shared)
+	}
 	for _, old := range d.folder.Current {
 		names = append(names, old.SharedEnv...)
 	}
-	return UpdateSharedEnv(names, d.SharedEnv)
-}
-
-// UpdateSharedEnv applies the arguments of -shared-env to a list: NAME adds, and NAME- removes.
-func UpdateSharedEnv(names, args []string) []string {
-	names = slices.Clone(names)
-	for _, arg := range args {
-		name, isRemoval := strings.CutSuffix(arg, "-")
-		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
-		if !isRemoval {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return spec.UpdateSharedEnv(names, d.SharedEnv)
 }
 
 func (d *draft) isEnvFile(name string) bool {
@@ -119,7 +119,7 @@ func (d *draft) hideProduction(ctx context.Context, dir string, environ []string
 	}
 	dirs := append([]string{dir}, d.folder.ListSettingsFolders()...)
 	for _, folder := range dirs {
-		own := secrets.ParseEnvFile([]byte(project.ReadText(folder, ".env."+d.Stage)))
+		own := project.ReadEnvFile(folder, ".env."+d.Stage)
 		for _, name := range slices.Sorted(maps.Keys(own)) {
 			environ = slices.Insert(environ, 0, name+"="+own[name])
 		}
@@ -128,7 +128,7 @@ func (d *draft) hideProduction(ctx context.Context, dir string, environ []string
 	for _, folder := range dirs {
 		variables := make(map[string]string)
 		for _, name := range slices.Backward(project.ListDotenvFiles()) {
-			maps.Copy(variables, secrets.ParseEnvFile([]byte(project.ReadText(folder, name))))
+			maps.Copy(variables, project.ReadEnvFile(folder, name))
 		}
 		maps.Copy(variables, secrets.ParseEnviron(environ))
 		query.Credentials = append(query.Credentials, secrets.ListCredentials(variables, nil)...)

@@ -47,7 +47,7 @@ func (b *builder) tryStaticSite(ctx context.Context, apps []spec.App) error {
 		b.setBasePath(app, cmp.Or(findBasePath(old.Web), request.Base))
 		return nil
 	default:
-		result, err = trial.TryFolder(b.folder.Root, request)
+		result, err = trial.TryFolder(b.folder.Root, request, b.selection.IsLocal)
 	}
 	if err == nil {
 		err = b.judgeFiles(ctx, *app, result.Faults)

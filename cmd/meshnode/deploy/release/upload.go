@@ -43,9 +43,8 @@ func (b *builder) upload(ctx context.Context) (spec.Bundle, error) {
 	for _, note := range result.Notes {
 		b.Logf("warning: %s", note)
 	}
-	if err := b.keepPrivateFiles(result.Private); err != nil {
-		return spec.Bundle{}, err
-	}
+	b.private = result.Private
+	b.reportSelection()
 	b.Logf("%s: %s, %s; %s %s", filepath.Base(p.Root), layout.Plural(result.Files, "file"), layout.HumanBytes(uint64(result.Bytes)),
 		layout.HumanBytes(up.Sent.Load()), map[bool]string{false: "uploaded", true: "to upload"}[b.DryRun])
 	p.NodeBinaries, p.PnPLoaders = result.NodePaths, result.YarnPnPLoaders
@@ -68,7 +67,9 @@ func (b *builder) sendFiles(ctx context.Context, up *project.Uploader) (_ bundle
 		return bundle.Result{}, err
 	}
 	src.Dir, src.From, src.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Subdir)), project.ChunkCache(b.cacheFolder(), p.Root)
-	b.withholdUntracked(ctx, &src)
+	if err := b.selectFiles(ctx, &src); err != nil {
+		return bundle.Result{}, err
+	}
 	if b.Stage != "" {
 		src.IsEdited, src.Edit = b.isEnvFile, b.editEnvFile
 	}
@@ -99,12 +100,7 @@ func (b *builder) planServerBuild(ctx context.Context) ([]string, error) {
 	if len(b.plan.Installs) > 0 {
 		p.CheckLockFiles()
 	}
-	lines, ignored := p.ExcludeGenerated(ctx, b.plan, b.Environ, b.Shared)
-	if len(ignored) > 0 {
-		b.Logf("the server builds, so earlier output and the folders that git ignores are not uploaded: %s; "+
-			"a line such as !%s in %s sends one", joinFirst(ignored), ignored[0], bundle.IgnoreFile)
-	}
-	return lines, nil
+	return p.ExcludeGenerated(ctx, b.plan, b.Environ, b.Shared), nil
 }
 
 // joinFirst lists the first names, and counts the others.

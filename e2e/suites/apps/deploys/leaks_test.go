@@ -22,18 +22,18 @@ func commitAll(p *project.Project, ignored ...string) {
 
 func TestLaptopDeploysWhatACloneWould(t *testing.T) {
 	p, _ := newProject(t, 1, "name: shop, script: server.js, instances: 1, rollout: { watch: 0 }")
-	commitAll(p, ".env", ".env.local", "data/", "dist/")
-	for name, content := range map[string]string{".env": "KEY=live", ".env.local": "KEY=test", "data/users.json": "[]", "dist/app.js": ""} {
+	commitAll(p, ".env", ".env.local", "data/", "node_modules/")
+	for name, content := range map[string]string{".env": "KEY=live", ".env.local": "KEY=test", "data/users.json": "[]", "node_modules/a.js": ""} {
 		p.Write(name, content)
 	}
-	const listFiles = "echo $(cat .env; echo; ls -d .env.local data/users.json dist/app.js 2>/dev/null)"
+	const listFiles = "echo $(cat .env; echo; ls -d .env.local data/users.json node_modules/a.js 2>/dev/null)"
 	project.ExpectText(t, p.Release("1", 0, "-settle", "0"), "stay on this machine", ".env.local, data/")
-	awaitInApp(t, p.N, "shop", listFiles, "KEY=live dist/app.js")
+	awaitInApp(t, p.N, "shop", listFiles, "KEY=live node_modules/a.js")
 
 	t.Log("CI has none of these files")
 	fixture.RunShell(t, p.Dir, "mv .env ../env")
 	project.ExpectText(t, p.Release("2", 0, "-settle", "0"), "keep the stored one")
-	awaitInApp(t, p.N, "shop", listFiles, "KEY=live dist/app.js")
+	awaitInApp(t, p.N, "shop", listFiles, "KEY=live node_modules/a.js")
 
 	t.Log("a colleague has an env file of their own")
 	certificate := filepath.Join(t.TempDir(), "bob.pem")
@@ -45,21 +45,18 @@ func TestLaptopDeploysWhatACloneWould(t *testing.T) {
 		out, _ := deploy.CombinedOutput() // the text says what has happened
 		return string(out)
 	}
-	project.ExpectText(t, lab.Result{Out: asBob()}, "your .env differs", "-switch-env")
+	project.ExpectText(t, lab.Result{Out: asBob()}, ".env differs", "-secret-env file:.env")
 	p.Write(".meshnodeignore", "/.env")
 	project.ExpectText(t, lab.Result{Out: asBob()}, "keep the stored one", "unchanged")
-	awaitInApp(t, p.N, "shop", listFiles, "KEY=live dist/app.js")
+	awaitInApp(t, p.N, "shop", listFiles, "KEY=live node_modules/a.js")
 	fixture.RunShell(t, p.Dir, "rm .env")
 
-	t.Log("the running release has a local file")
+	t.Log("a named file is a setting, which outlasts its line")
 	p.Write(".meshnodeignore", "!/.env.local")
 	p.Release("3", 0, "-settle", "0")
-	awaitInApp(t, p.N, "shop", listFiles, "KEY=live .env.local dist/app.js")
 	p.Write(".meshnodeignore", "")
-	project.ExpectText(t, p.Release("4", 2), "runs with .env.local", "!/.env.local")
-	p.Write(".meshnodeignore", "/.env.local")
 	p.Release("4", 0, "-settle", "0")
-	awaitInApp(t, p.N, "shop", "echo $(ls -d .env .env.local 2>/dev/null)", ".env")
+	awaitInApp(t, p.N, "shop", listFiles, "KEY=live .env.local node_modules/a.js")
 }
 
 const leakingServer = `const fs = require('fs')

@@ -21,7 +21,10 @@ func recordURL(p *project.Project) {
 func TestStageGetsNothingOfProduction(t *testing.T) {
 	const step = "name: shop, script: migrate.sh, autorestart: false"
 	for name, giveURL := range map[string]func(p *project.Project){
-		"env file": func(p *project.Project) { p.Write(".env", "DATABASE_URL="+liveURL+"\n") },
+		"env file": func(p *project.Project) {
+			p.Write(".env", "DATABASE_URL="+liveURL+"\n")
+			commitAll(p)
+		},
 		"app file": func(p *project.Project) { p.Apps(step + ", env: { DATABASE_URL: '" + liveURL + "' }") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,6 +88,7 @@ func TestStageOfAProjectWithAnotherName(t *testing.T) {
 	fixture.RunShell(t, p.Dir, "rm meshnode.yaml")
 	p.Write("package.json", `{"name": "web", "scripts": {"start": "node server.js"}}`)
 	p.Write(".env", "DATABASE_URL="+liveURL+"\n")
+	commitAll(p)
 	p.Release("1", 0, "-project", "shop", "-host", "shop.test", "-tls", "off", "-settle", "0")
 	project.ExpectText(t, p.Release("2", 2, "-stage", "qa"), "would get production's DATABASE_URL")
 }

@@ -127,9 +127,9 @@ func TestRollbackKeepsSecurity(t *testing.T) {
 	p.Release("1", 0, "-settle", "0")
 	p.Apps(app + site("fresh", "GREETING: -fresh"))
 	p.Release("2", 0, "-settle", "0")
-	project.ExpectText(t, p.N.Must("rollback", "shop"), "keeps its current GREETING", "-old-secrets")
+	project.ExpectText(t, p.N.Must("rollback", "shop"), "keeps its current GREETING", "without its removed OLD_KEY", "-old-secrets")
 	expect("1-fresh", "fresh", "leaked")
-	project.ExpectText(t, p.N.Must("exec", "shop", "--", "printenv", "OLD_KEY"), "needed")
+	project.ExpectText(t, p.N.Must("exec", "shop", "--", "sh", "-c", "echo ${OLD_KEY-removed}"), "removed")
 
 	t.Log("a refused deploy, and the undoing of a change, restore everything")
 	p.Apps(app + site("third", "GREETING: -third"))
@@ -147,4 +147,5 @@ func TestRollbackKeepsSecurity(t *testing.T) {
 
 	p.N.Must("rollback", "-old-secrets", "shop", "1")
 	expect("1-leaked", "leaked", "fresh")
+	project.ExpectText(t, p.N.Must("exec", "shop", "--", "printenv", "OLD_KEY"), "needed")
 }

@@ -25,8 +25,8 @@ type staticSite struct {
 }
 
 // TryFolder is TryFiles for a folder that has not been uploaded.
-func TryFolder(dir string, request api.FilesTrial) (api.TrialResult, error) {
-	files, err := bundle.ListFiles(dir)
+func TryFolder(dir string, request api.FilesTrial, isLocal func(path string) bool) (api.TrialResult, error) {
+	files, err := bundle.ListFiles(dir, isLocal)
 	if err != nil {
 		return api.TrialResult{}, err
 	}
