@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -120,6 +121,11 @@ func (o overrides) apply(c release.Caller, apps []spec.App) (wanted []spec.App, 
 	if err != nil {
 		return nil, err
 	}
+	for key := range files {
+		if stored := findStoredFile(apps, c.Dir, key); stored != "" {
+			return nil, usagef("-secret-env %s: that file is stored as %s; name it so, in the top folder of the project", key, stored)
+		}
+	}
 
 	for _, old := range apps {
 		resolved, err := appfile.Resolve(evidence.Yield(old, o.flags), appfile.Given{Flags: o.flags, Environ: c.Environ})
@@ -135,6 +141,20 @@ func (o overrides) apply(c release.Caller, apps []spec.App) (wanted []spec.App, 
 		c.LimitRotation(o.flags, wanted, apps)
 	}
 	return wanted, nil
+}
+
+// findStoredFile returns another key under which the apps have the file that a key names in a folder, or "".
+func findStoredFile(apps []spec.App, dir, key string) string {
+	full := filepath.Join(dir, strings.TrimPrefix(key, spec.SecretFilePrefix))
+	for _, app := range apps {
+		for stored := range app.Process.SecretEnv {
+			name, isFile := strings.CutPrefix(stored, spec.SecretFilePrefix)
+			if isFile && len(stored) > len(key) && strings.HasSuffix(full, "/"+name) {
+				return stored
+			}
+		}
+	}
+	return ""
 }
 
 // applyOverrides rolls the apps out with the flags set as overrides: settings that outlast later deploys of the app file.

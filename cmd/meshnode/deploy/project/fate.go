@@ -115,11 +115,23 @@ func (s *selector) listOutputs() (outputs []string) {
 		case name == ".":
 		case isScript && ignored != "": // it may load the files beside it
 			outputs = append(outputs, ignored)
-		case !isScript && (ignored != "" || s.ignored[name+"/index.html"]):
+		case !isScript && ignored != "" && s.isSite(name):
 			outputs = append(outputs, name)
+		case s.isListed(name + "/index.html"):
+			outputs = append(outputs, name+"/index.html")
 		}
 	}
 	return outputs
+}
+
+// isSite tells a served folder that was built from one that the app fills, such as with uploads.
+func (s *selector) isSite(name string) bool {
+	hasUsualName := hasOutputName(path.Base(s.findIgnored(name)))
+	return hasUsualName || s.IsStatic() || stat.IsRegular(filepath.Join(s.Root, name, "index.html"))
+}
+
+func hasOutputName(base string) bool {
+	return outputDirRE.MatchString(base) || ignoredOutputRE.MatchString(base)
 }
 
 func (s *selector) isOutput(name string) bool {
@@ -128,9 +140,8 @@ func (s *selector) isOutput(name string) bool {
 
 // isOutputFolder reports whether a build on this machine has made a folder. An incremental one writes only some of its files.
 func (s *selector) isOutputFolder(name string) bool {
-	hasUsualName := outputDirRE.MatchString(path.Base(name)) || ignoredOutputRE.MatchString(path.Base(name))
 	isBuilt := s.Written[name+"/"] || (s.IsAsIs && !s.ServerBuilds)
-	return hasUsualName && isBuilt && s.findIgnored(name) == name
+	return hasOutputName(path.Base(name)) && isBuilt && s.findIgnored(name) == name
 }
 
 // mayBeSetting is false for what has to be in the release itself: a large file, a program, a database, and what a site serves.

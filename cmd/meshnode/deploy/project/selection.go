@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"meshnode/node/host/stat"
 	"meshnode/node/portable/bundle"
 	"meshnode/store/spec"
@@ -55,10 +57,11 @@ func (s Selection) ListStayingEnvFiles() []string {
 	return slices.DeleteFunc(slices.Clone(s.Staying), func(name string) bool { return strings.HasSuffix(name, "/") || !isEnvFile(name) })
 }
 
-// FindUnexplained returns something that stays although the install or the build may have written it, or "".
+// FindUnexplained returns something that stays although the install or the build may have written it, or "". Of a folder that has been
+// built on purpose, only scripts, styles and pages count.
 func (s Selection) FindUnexplained() string {
 	for _, name := range s.Staying {
-		if !s.IsAsIs && !isEnvFile(name) {
+		if !isEnvFile(name) && (!s.IsAsIs || ignoredOutputRE.MatchString(path.Base(name))) {
 			return name
 		}
 	}
@@ -119,19 +122,22 @@ func (s *selector) askGit(ctx context.Context) (err error) {
 func (s *selector) addRepository(ctx context.Context, dir string) error {
 	entries, err := git{filepath.Join(s.Root, dir), s.Environ}.listIgnored(ctx)
 	for _, entry := range entries {
-		s.ignored[strings.TrimPrefix(dir+"/", "./")+entry] = true
+		s.ignored[norm.NFC.String(strings.TrimPrefix(dir+"/", "./")+entry)] = true
 	}
 	return err
 }
 
+// isListed compares composed letters, because git on macOS lists a name like that however the disk has it.
+func (s *selector) isListed(entry string) bool { return s.ignored[norm.NFC.String(entry)] }
+
 // findIgnored returns the outermost ignored folder that has a path, or the path if git ignores only that, or "".
 func (s *selector) findIgnored(name string) string {
 	for i, c := range name + "/" {
-		if c == '/' && s.ignored[name[:i]+"/"] {
+		if c == '/' && s.isListed(name[:i]+"/") {
 			return name[:i]
 		}
 	}
-	if s.ignored[name] {
+	if s.isListed(name) {
 		return name
 	}
 	return ""

@@ -99,6 +99,29 @@ func TestWhatGitIgnoresStays(t *testing.T) {
 	}
 }
 
+func TestServedFolderIsNoOutputBecauseGitIgnoresIt(t *testing.T) {
+	for root, want := range map[string]string{"xq": "", "public": "", "dist": "dist/chunk.js dist/main.js"} {
+		p := newLaptop(t, "")
+		p.Apps[0].Command[1] = p.Root + "/lib/index.js"
+		p.Apps[0].Web.Root = filepath.Join(p.Root, root)
+		writeTree(t, p.Root, map[string]string{"public/.gitignore": "index.html\n.gitignore"})
+		if out, err := exec.CommandContext(t.Context(), "git", "-C", p.Root, "rm", "--cached", "public/index.html").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+
+		if got := describeRelease(t, p, FileRules{}); got != want {
+			t.Errorf("with the root %s, the release has %q, want %q", root, got, want)
+		}
+	}
+}
+
+func TestIgnoredNameMatchesHoweverItsLettersAreComposed(t *testing.T) {
+	s := selector{ignored: map[string]bool{"M\u00e4rz/": true}}
+	if got := s.findIgnored("Ma\u0308rz/a.csv"); got != "Ma\u0308rz" {
+		t.Errorf("it is ignored as %q", got)
+	}
+}
+
 func TestFolderWithoutSourcesIsSentAsItIs(t *testing.T) {
 	p := newLaptop(t, "")
 	p.Root = filepath.Join(p.Root, "dist")

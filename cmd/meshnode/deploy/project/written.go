@@ -7,6 +7,8 @@ import (
 	"path"
 	"path/filepath"
 	"time"
+
+	"meshnode/node/host/stat"
 )
 
 // writtenRecord is what the builds that deploy has run in a folder have written. An incremental build writes only what has changed, so
@@ -29,6 +31,9 @@ type Written struct {
 	// IsWhole is false if the last of these builds was for another stage, or something has changed one of its files since.
 	IsWhole bool
 }
+
+// HasWritten reports whether deploy has built the folder on this machine.
+func (r BuildRecord) HasWritten() bool { return stat.IsRegular(string(r.writtenPath())) }
 
 // ReadWritten returns the recorded files that are unchanged.
 func (r BuildRecord) ReadWritten(stage string) Written {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,7 +56,7 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("build: %w", err)
 	}
-	if !b.isBuiltOnPurpose() {
+	if command != "true" {
 		b.written = build.Record.RecordWritten(project.CommonFolder([]string{dir, p.InstallRoot()}), b.Stage, begun)
 	}
 	return nil
@@ -147,38 +146,6 @@ func (b *builder) addShell(variables []string) []string {
 		}
 	}
 	return slices.Concat(b.Environ, variables)
-}
-
-// hideStayingVariables keeps what frameworks build into pages from coming out of env files that stay here. A stage gets none of their
-// variables. Each gets the value of the files that are sent, since a variable outranks every file.
-func (b *builder) hideStayingVariables(ctx context.Context, environ []string) ([]string, error) {
-	rules := b.newFileRules()
-	selection, err := b.folder.Select(ctx, rules)
-	if err != nil || selection.IsAsIs {
-		return environ, err
-	}
-
-	sent, staying := make(map[string]string), make(map[string]string)
-	for _, dir := range b.folder.ListSettingsFolders() {
-		for _, file := range slices.Backward(append([]string{".env." + b.Stage}, project.ListDotenvFiles()...)) {
-			name, _ := filepath.Rel(b.folder.Root, filepath.Join(dir, file)) // both are absolute
-			if selection.IsLocal(name) && !slices.Contains(b.listNamedFiles(), name) {
-				maps.Copy(staying, project.ReadEnvFile(dir, file))
-			} else {
-				maps.Copy(sent, project.ReadEnvFile(dir, file))
-			}
-		}
-	}
-
-	given := secrets.ParseEnviron(environ)
-	for _, name := range slices.Sorted(maps.Keys(staying)) {
-		_, isGiven := given[name]
-		isHidden := secrets.IsPublic(name) || (b.Stage != "" && !slices.Contains(rules.SharedEnv, name) && !b.AllowProductionSecrets)
-		if isHidden && !isGiven {
-			environ = append(environ, name+"="+sent[name])
-		}
-	}
-	return environ, nil
 }
 
 func (d *draft) readGitRevision(ctx context.Context) string {

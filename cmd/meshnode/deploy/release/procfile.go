@@ -129,7 +129,22 @@ func (d *draft) addProcfileApps(ctx context.Context,
 			d.folder.Apps = append(d.folder.Apps, app)
 		}
 	}
+	d.limitProcfileRotation()
 	return nil
+}
+
+// limitProcfileRotation takes a new process to have had what the main app had.
+func (d *draft) limitProcfileRotation() {
+	before := slices.Clone(d.folder.Apps)
+	for i, app := range before {
+		old, isKnown := d.folder.Current[app.Name]
+		if !isKnown {
+			old = d.folder.Current[project.MainApp(d.folder.Apps)]
+		}
+		old.Name = app.Name
+		before[i] = old
+	}
+	d.LimitRotation(d.Options, d.folder.Apps, before)
 }
 
 func describeProcess(process kinds.Process) string {

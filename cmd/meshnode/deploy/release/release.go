@@ -149,6 +149,9 @@ func loadAndBuild(ctx context.Context, src *source) (*builder, error) {
 	if errors.Is(err, errIncomplete) {
 		return nil, d.suggestBuild(d.loadErr)
 	}
+	if err == nil {
+		err = b.checkDotenvFiles(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

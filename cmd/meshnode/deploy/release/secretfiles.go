@@ -149,7 +149,8 @@ func (b *builder) listOfferedFiles() (map[string]offer, error) {
 	files := make(map[string]offer)
 	for _, name := range b.selection.Settings {
 		content, isPacked := b.private[name]
-		if !isPacked && !isLink(filepath.Join(b.folder.Root, name)) { // packing has withheld it, and said why
+		isPassedOver := b.folder.IsStatic() || isLink(filepath.Join(b.folder.Root, name))
+		if !isPacked && !isPassedOver { // packing has withheld it, and said why
 			continue
 		}
 		if !isPacked {

@@ -35,14 +35,14 @@ func (d *draft) isBuiltOnPurpose() bool { return d.command == "true" || d.isCI()
 
 // findUnexplained returns an ignored file or folder of which only a build can tell whether the release needs it, or "".
 func (d *draft) findUnexplained(ctx context.Context) (string, error) {
-	if d.isBuiltOnPurpose() {
+	if d.command == "true" || (d.isCI() && d.Stage == "") {
 		return "", nil
 	}
 
 	workspace := d.folder
 	workspace.Root = d.folder.InstallRoot()
 	rules := d.newFileRules()
-	rules.ServerBuilds = true
+	rules.ServerBuilds = !rules.IsBuilt
 	selection, err := workspace.Select(ctx, rules)
 	return selection.FindUnexplained(), err
 }
