@@ -12,6 +12,7 @@ import (
 	"meshnode/node/portable/api/findings"
 	"meshnode/node/portable/evidence"
 	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/appdata/datascan"
 	prints "meshnode/node/workers/logs"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
@@ -96,7 +97,7 @@ func findOpenDatabase(pids []int) (name string, isShared bool) {
 			if !evidence.IsDatabase(file.Path, file.IsLocked) {
 				continue
 			}
-			if file.IsExclusive || !appdata.MayBeSQLite(file.Path) {
+			if file.IsExclusive || !datascan.MayBeSQLite(file.Path) {
 				return file.Path, false
 			}
 			name, isShared = file.Path, true

@@ -104,6 +104,10 @@ type App struct {
 	Process Process `json:"process,omitzero"`
 	// Brought has, by a setting's name, what a deploy last brought from outside the commit. No process depends on it.
 	Brought map[string]Brought `json:"brought,omitzero" since:"18"`
+	// ScratchPaths are files and folders that the app writes, and that no later release gets.
+	ScratchPaths []string `json:"scratch_paths,omitzero" since:"18"`
+	// Prefers has, by path, whose version is used if the app and a release have both changed a file. No process depends on it.
+	Prefers map[string]Side `json:"prefers,omitzero" since:"18"`
 	Care
 	Standing
 	Saved `json:"-"` // only savedcodec.go uses Process.AsRead, its stored form
@@ -194,6 +198,7 @@ func (a App) Clone() App {
 	a.Learned, a.Borrowed = slices.Clone(a.Learned), slices.Clone(a.Borrowed)
 	a.Process.FilterEnv, a.Process.AsRead = slices.Clone(a.Process.FilterEnv), slices.Clone(a.Process.AsRead)
 	a.Saved, a.Brought = a.Saved.Clone(), maps.Clone(a.Brought)
+	a.ScratchPaths, a.Prefers = slices.Clone(a.ScratchPaths), maps.Clone(a.Prefers)
 	a.Process.SecretEnv = maps.Clone(a.Process.SecretEnv)
 	a.Restart.StopExitCodes = slices.Clone(a.Restart.StopExitCodes)
 	a.Restart.Watch = slices.Clone(a.Restart.Watch)

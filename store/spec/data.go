@@ -65,6 +65,15 @@ const (
 	FoundInHome    = "@home"
 )
 
+// Side is one of the two that may change a file of a release.
+type Side string
+
+// Values of Side.
+const (
+	SideApp     Side = "app"
+	SideRelease Side = "release"
+)
+
 // IsFound reports whether a path of a DataMap was found by a server, as opposed to declared as a shared path.
 func IsFound(path string) bool { return Within(path, FoundInRelease) || Within(path, FoundInHome) }
 

@@ -72,7 +72,7 @@ func (s Saved) Clone() Saved {
 func (a App) WithSaved(s Saved) App {
 	a.Saved = s
 	a.Process.AsRead = nil
-	a.Brought = nil
+	a.Brought, a.Prefers = nil, nil
 	return a
 }
 

@@ -69,9 +69,14 @@ func (r *Plan) recordPathResult(p SharedPath, server, source string) {
 	case backup.Present:
 		r.report("%s on %s has the files of the snapshot already", p, server)
 	case backup.Kept:
-		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: "+
+		line := fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: "+
 			"meshnode snapshot decrypt %s | tar -xf - %s",
-			p, server, source, api.ShellQuote(backup.SharedName(p.Node, p.Project)+"/"+p.Name)))
+			p, server, source, api.ShellQuote(backup.SharedName(p.Node, p.Project)+"/"+p.Name))
+		if p.IsLocal { // a log has always grown since
+			r.report("%s", line)
+		} else {
+			r.missing = append(r.missing, line)
+		}
 	default:
 		r.skipped, r.missing = append(r.skipped, p.Node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Reason))
 	}

@@ -152,7 +152,7 @@ func RestoreRelease(past, cur spec.App) spec.App {
 		app = app.WithOverride(key, slices.Contains(cur.Overrides, key))
 	}
 	app.Protection = cur.Protection
-	app.Brought = cur.Brought
+	app.Brought, app.Prefers = cur.Brought, cur.Prefers
 	return app
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"meshnode/node/portable/api/findings"
-	"meshnode/node/workers/appdata"
+	"meshnode/node/workers/appdata/datascan"
 
 	"meshnode/node/cluster"
 	"meshnode/node/portable/api"
@@ -100,13 +100,13 @@ func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Ch
 			continue
 		}
 		app, _ = state.For(app, node)
-		scan := appdata.Result{IsPartial: true}
+		scan := datascan.Result{IsPartial: true}
 		if ctx.Err() == nil {
-			scan = appdata.Scan(app.Dir, appdata.NewBaselineAt(oldestReleaseTime(state, app)))
+			scan = datascan.Scan(app.Dir, datascan.NewBaselineAt(oldestReleaseTime(state, app)))
 		}
-		if len(scan.Paths) > 0 {
+		if len(scan.Data) > 0 {
 			out = append(out, failed("data", node, fmt.Sprintf("%s runs on %d servers, but keeps data that only %s has: %s", name, servers,
-				node, spec.DescribePaths(scan.Paths)), "use a database server or object storage, or copy all files to one server and run "+
+				node, spec.DescribePaths(scan.Data)), "use a database server or object storage, or copy all files to one server and run "+
 				"the app only there"))
 		}
 		if scan.IsPartial {

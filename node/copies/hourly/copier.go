@@ -34,6 +34,8 @@ const (
 type Data interface {
 	// AddData writes a project's files, and returns their paths.
 	AddData(project string, w *backup.Writer) ([]backup.Path, error)
+	// HasLocalFiles reports whether a project has logs or the like, which the cluster does not record.
+	HasLocalFiles(project string) bool
 	// FindVanished returns what this server has lost, until the cluster has recorded that.
 	FindVanished(project string) spec.MissingData
 	// RecoverData adds the files of a version.
@@ -126,7 +128,7 @@ func (c *Copier) listRoutes(isOffSite bool) (ids []routeID) {
 		if !projects[project] {
 			continue
 		}
-		if len(state.Data[project][c.Node]) > 0 || stat.Exists(c.locateSpool(id)) {
+		if len(state.Data[project][c.Node]) > 0 || c.Data.HasLocalFiles(project) || stat.Exists(c.locateSpool(id)) {
 			ids = append(ids, id)
 		}
 	}
@@ -252,7 +254,7 @@ func (c *Copier) writeVersion(ctx context.Context, id routeID, has copies.Conten
 		}
 		return nil, err
 	}
-	if len(paths) == 0 && !stat.Exists(spool) { // it has only caches, or a network disk
+	if len(paths) == 0 && !stat.Exists(spool) { // it has only declared caches, or a network disk
 		return w.Summary.Missing, nil
 	}
 	err = sink.Commit(paths, w.Summary.Missing, wasPartial || c.hasLostFiles(id.project))

@@ -69,6 +69,8 @@ func (w *world) RecoverData(context.Context, api.DataMove, *packs.Reader) (api.D
 	return api.DataMoveResult{}, errors.ErrUnsupported
 }
 
+func (w *world) HasLocalFiles(string) bool { return false }
+
 func (w *world) FindVanished(string) spec.MissingData { return spec.MissingData{} }
 
 func (w *world) AddData(_ string, to *backup.Writer) ([]backup.Path, error) {

@@ -185,6 +185,9 @@ func deployOptions(c *appConfig) []Option {
 		{Keys: "shared_paths", Path: true, Text: "with `deploy`: files and folders of the project that persist across releases, " +
 			"separately on each server: `[uploads, data/app.db]`",
 			set: setter{key: bindKey(value.texts, &c.app.Bundle.SharedPaths)}},
+		{Keys: "scratch_paths", Path: true, Text: "with `deploy`: what the app writes, and no later release, copy or snapshot needs: " +
+			"`[thumbnails, '*.part']`",
+			set: setter{key: bindKey(value.texts, &c.app.ScratchPaths)}},
 		{Keys: "build", Text: "with `deploy`: a command that runs in the project's folder before its files are packed, " +
 			"such as `npm ci && npm run build`",
 			set: setter{key: bindKey(value.scalar, &c.app.Bundle.Build)}},

@@ -21,6 +21,7 @@ import (
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/store/spec"
 )
 
@@ -46,7 +47,7 @@ func (d *Store) AddData(project string, w *backup.Writer) (paths []backup.Path, 
 	if len(paths) == 0 {
 		return nil, nil
 	}
-	return paths, d.addProject(w, m.shared, m.inHome)
+	return paths, d.addProject(w, m)
 }
 
 // RecoverData adds the files of a copy that this server lacks. It replaces none: where it has another version, that of the copy goes to
@@ -58,7 +59,7 @@ func (d *Store) RecoverData(ctx context.Context, in api.DataMove, from *packs.Re
 	if err != nil {
 		return out, err
 	}
-	if in.Copy.NeedsEmpty && len(present.listPaths()) > 0 {
+	if in.Copy.NeedsEmpty && len(present.withoutLocal().listPaths()) > 0 {
 		return out, api.Errorf(api.CodeConflict, "", "%s has files of %s already", d.opts.Node, in.Bundle.Project)
 	}
 	plan := d.sortEntries(project, from, in.Copy.Path)
@@ -211,11 +212,11 @@ func (d *Store) sortEntries(project string, from *packs.Reader, wanted string) r
 // findUnit returns the database that a name of a copy belongs to, or else the name.
 func findUnit(rel string, names map[string]bool) string {
 	unit := rel
-	if names[TrimJournal(rel)] {
-		unit = TrimJournal(rel)
+	if names[datascan.TrimJournal(rel)] {
+		unit = datascan.TrimJournal(rel)
 	}
 	for folder := rel; filepath.IsLocal(folder) && folder != "."; folder = path.Dir(folder) {
-		if IsDatabaseFolder(func(name string) bool { return names[folder+"/"+name] }) {
+		if datascan.IsDatabaseFolder(func(name string) bool { return names[folder+"/"+name] }) {
 			unit = folder
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 )
 
@@ -96,8 +97,8 @@ func (h *handoverManager) updateDeployed(u *usage, release supervisor.Files, isS
 	}
 	for _, f := range files {
 		switch {
-		case u.isDeclared(f.Path), TrimJournal(f.Path) != f.Path: // a laptop's journal would damage the database
-		case isStep && IsCode(f.Path):
+		case u.isDeclared(f.Path), datascan.TrimJournal(f.Path) != f.Path: // a laptop's journal would damage the database
+		case isStep && datascan.IsCode(f.Path):
 		case f.Mode.IsRegular():
 			err = errors.Join(err, up.updateFile(f))
 		case f.Mode.IsDir():
@@ -133,7 +134,7 @@ func isBeingWritten(name string) bool {
 	if err == nil && (wal.Size > 0 || hasWriter(name)) {
 		return true
 	}
-	return pathExists(name+"-journal") && IsSQLite(name)
+	return pathExists(name+"-journal") && datascan.IsSQLite(name)
 }
 
 func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error) {
@@ -157,12 +158,12 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 	switch {
 	case err != nil, next.Sum == old.Sum:
 	case hasSum(home, next.Sum): // the operator has copied the app's file into the project
-		next.IsData = !IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
+		next.IsData = !datascan.IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
 	case up.isAsDeployed(f.Path, old), !pathExists(home) && !isInDatabaseFolder(up.h.homePath(up.u, ""), f.Path):
 		_, err = up.replaceFile(f, up.folder)
 	case !isKnown && isEmptyFile(home): // the app has made it for lack of this one
 		_, err = up.replaceFile(f, up.folder)
-	case IsCode(f.Path) && isKnown && !HoldsUploads(f.Path):
+	case datascan.IsCode(f.Path) && isKnown && !datascan.HoldsUploads(f.Path):
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
 		d.scans.addNote(up.folder, "the app and the release have both changed %s: the release's version is used, and the app's is %s",
 			f.Path, other)
@@ -233,13 +234,13 @@ func (h *handoverManager) noteIgnoredCode(u *usage, last, next supervisor.Files)
 	d := h.store
 	found := d.scans.scan(last)
 	for _, rel := range found.ChangedCode {
-		if !isInAny(rel, found.Paths) {
+		if !isInAny(rel, found.ListKept()) {
 			d.scans.addNote(next.Folder, "the app has written code, %s: only the release's version is used, and the app's moves to %s",
 				rel, d.ParallelPath(last.Folder, leftoverFolder))
 		}
 	}
 	files, _ := d.selectFiles(next.Bundle, next.Shared) // best effort
-	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !IsCode(f.Path) })
+	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !datascan.IsCode(f.Path) })
 	for _, f := range files[:min(len(files), maxKeptPaths)] {
 		sum, err := f.Sum()
 		if err == nil && !hasSum(h.homePath(u, f.Path), sum) {
@@ -258,7 +259,7 @@ func isInDatabaseFolder(root, rel string) bool {
 }
 
 func isDatabaseFolder(dir string) bool {
-	return IsDatabaseFolder(func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil })
+	return datascan.IsDatabaseFolder(func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil })
 }
 
 func hasSum(name string, want bundle.Name) bool {

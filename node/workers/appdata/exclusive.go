@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"meshnode/node/host/rights"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -34,6 +33,7 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 		last = u.Last[app.Name]
 		replaced = slices.Clone(u.Replaced)
 		kept = slices.DeleteFunc(d.handovers.listLinks(u, d.Files(app)), u.isDeclared)
+		kept = slices.DeleteFunc(kept, d.isLocalFile(app))
 		f := u.findFolder(d.ReleaseDir(app))
 		if f != nil { // a rolled-back release may have shared more paths in this folder
 			shared = slices.Concat(shared, f.Shared)
@@ -60,6 +60,13 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 		AwaitsMove: awaitsMove && !isExclusive}
 }
 
+// isLocalFile tells a log, which two releases may write at once, from a kept path that is only named like one.
+func (d *Store) isLocalFile(app spec.App) func(name string) bool {
+	return func(name string) bool {
+		return datascan.IsNamedLocal(name) && !datascan.HasData(d.SharedDir(app), name, datascan.NewKeptBaseline(nil))
+	}
+}
+
 // hasPrivateData is for an app with one worker, which has never shown that it can share a file: it may lock it, or hold it in memory.
 func (d *Store) hasPrivateData(app spec.App, kept []string) bool {
 	kept = slices.DeleteFunc(slices.Clone(kept), func(name string) bool { return isInAny(name, app.Bundle.SharedPaths) })
@@ -75,7 +82,7 @@ func (d *Store) hasOtherPrivateData(app spec.App) bool {
 		}
 	}
 	named := FindNamedData(app)
-	if named != "" && classifyData(filepath.Dir(named), filepath.Base(named), NewBaseline(nil, "")) == api.FileOther {
+	if named != "" && datascan.Classify(filepath.Dir(named), filepath.Base(named), datascan.NewBaseline(nil, "")) == api.FileOther {
 		return true
 	}
 	return slices.Contains(slices.Collect(maps.Values(d.ClassifyData(app, paths))), api.FileOther)
@@ -88,7 +95,7 @@ func (d *Store) needsRest(app spec.App, lastFolder, name string) bool {
 	if lastFolder == "" || rel == "" {
 		return false
 	}
-	return IsSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app))
+	return datascan.IsSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app))
 }
 
 // isExclusiveFile is for a declared path, or one whose link the app has ever replaced.
@@ -108,7 +115,7 @@ func (d *Store) isExclusiveFile(app spec.App, lastFolder, name string, isReplace
 	if isReplaced {
 		return true
 	}
-	return !spec.IsEnvFile(name) && !IsSQLite(target) // SQLite locks itself
+	return !spec.IsEnvFile(name) && !datascan.IsSQLite(target) // SQLite locks itself
 }
 
 // RequestMove has the next worker of an app find its project's data in the shared folder, even if it starts in the same release folder.
@@ -117,14 +124,4 @@ func (d *Store) RequestMove(app spec.App) {
 		u.movesFor = app.Name
 		return nil
 	}))
-}
-
-// IsSQLite reports whether a file begins like a SQLite database.
-func IsSQLite(path string) bool {
-	file, err := rights.Open(path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	return backup.IsSQLite(file)
 }

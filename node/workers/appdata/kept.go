@@ -11,14 +11,19 @@ import (
 	"time"
 
 	"meshnode/node/host/rights"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 
 // A kept path is a shared path that this server has chosen, because it found an app's data there. Callers in this file hold mu.
 
-// maxKeptPaths limits a project's kept paths. Only files beside programs need one each.
-const maxKeptPaths = 2000
+const (
+	// maxKeptPaths limits a project's kept paths. Only files beside programs need one each.
+	maxKeptPaths = 2000
+	// maxLocalPaths is the number of links from which logs and the like get none, so that they never crowd out data.
+	maxLocalPaths = maxKeptPaths / 2
+)
 
 func isInAny(rel string, paths []string) bool {
 	return slices.ContainsFunc(paths, func(dir string) bool { return spec.Within(rel, dir) })
@@ -104,7 +109,8 @@ func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec)
 		return err
 	}
 	h.noteIgnoredCode(u, last, next)
-	err := h.keepData(u)
+	h.forgetScratch(u)
+	err := h.keepDataDeeply(u)
 	if err == nil && last.Folder != "" && last.AppDir != next.AppDir {
 		err = h.followAppDir(u, last, next)
 	}
@@ -122,6 +128,12 @@ func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec)
 		return errors.Join(fmt.Errorf("keep the data of %s: %w", worker.App, err), h.saveUsage(u))
 	}
 	return nil
+}
+
+// forgetScratch gives no further release the kept paths that the app file now wants left behind. Their homes stay.
+func (h *handoverManager) forgetScratch(u *usage) {
+	baseline := h.store.scans.describeKept(u.project, sharedState{})
+	u.Kept = slices.DeleteFunc(slices.Clone(u.Kept), baseline.IsScratch)
 }
 
 // keepLateData passes on what one release has written while another ran. starting is the folder of a worker that is about to start, if any.
@@ -154,18 +166,20 @@ func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err
 
 // keepAllData moves all of a project's data to its shared folder, as a snapshot needs it.
 func (h *handoverManager) keepAllData(u *usage) error {
-	if err := errors.Join(h.syncToShared(u), h.keepData(u)); err != nil || len(u.Kept) == 0 {
+	if err := errors.Join(h.syncToShared(u), h.keepDataDeeply(u)); err != nil || len(u.Kept) == 0 {
 		return err
 	}
 	return h.keepLateData(u, supervisor.Files{})
 }
 
 // keepData moves the data in release folders to the shared folder, and links it in each of them. It can be rerun after a crash.
-func (h *handoverManager) keepData(u *usage) (err error) {
+func (h *handoverManager) keepData(u *usage) error { return h.keepFound(u, datascan.Scan) }
+
+func (h *handoverManager) keepFound(u *usage, scan scanFunc) (err error) {
 	folders := h.listWritable(u)
 	before := fmt.Sprint(u.Kept, u.Folders)
 	for _, f := range folders {
-		err = errors.Join(err, h.keepDataOf(u, f))
+		err = errors.Join(err, h.keepDataOf(u, f, scan))
 	}
 	for _, f := range folders {
 		for _, name := range h.listLinks(u, *f) {
@@ -185,23 +199,38 @@ func (h *handoverManager) keepData(u *usage) (err error) {
 	return errors.Join(err, h.saveUsage(u))
 }
 
-func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files) error {
+func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files, scan scanFunc) error {
 	if h.store.isStaticProject(u.project) {
 		return nil
 	}
-	found := h.store.scans.scan(*f)
+	found := h.store.scans.scanWith(scan, *f)
 	hasRenamed, err := h.forgetRemoved(u, f, found.Links)
 	if hasRenamed {
 		err = errors.Join(err, h.syncToShared(u))
-		found = h.store.scans.scan(*f)
+		found = h.store.scans.scanWith(scan, *f)
 	}
-	paths, _ := splitKeepable(found.Paths, *f)
-	paths = slices.DeleteFunc(paths, func(name string) bool { return h.store.isOtherUsers(*f, name) })
-	if err != nil || len(paths) == 0 {
+	if err != nil {
 		return err
 	}
+
+	data, _ := splitKeepable(found.Data, *f)
+	err = h.keepPaths(u, f, data)
+
+	local, _ := splitKeepable(found.Local, *f)
+	room := max(0, maxLocalPaths-len(f.Shared))
+	h.logError(h.keepPaths(u, f, local[:min(len(local), room)])) // no log stops a release, and a later scan tries again
+	return err
+}
+
+func (h *handoverManager) keepPaths(u *usage, f *supervisor.Files, paths []string) error {
+	paths = slices.DeleteFunc(paths, func(name string) bool { return h.store.isOtherUsers(*f, name) })
+	if len(paths) == 0 {
+		return nil
+	}
+
 	earlier := u.Kept
-	if err := h.addKept(u, f.Bundle, paths); err != nil { // before any move, so that a crash hides nothing
+	err := h.addKept(u, f.Bundle, paths) // before any move, so that a crash hides nothing
+	if err != nil {
 		return err
 	}
 	for _, name := range paths {
@@ -209,6 +238,11 @@ func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files) error {
 	}
 	h.recordSeeded(u, *f, paths...)
 	return err
+}
+
+// keepDataDeeply is keepData with the databases among packages, which are too slow to search at each start and exit.
+func (h *handoverManager) keepDataDeeply(u *usage) error {
+	return h.keepFound(u, datascan.ScanDeeply)
 }
 
 // splitKeepable divides the data found in a folder into the paths that can be linked, and those beyond the limits.

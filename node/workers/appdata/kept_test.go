@@ -60,7 +60,7 @@ func TestUndeclaredDataOutlastsDeployAndRollback(t *testing.T) {
 	first.write("public/uploads/b", "b", "orders/1", "late")
 	second.write("orders/2", "early").expect("public/uploads/b", "b")
 	first.exit()
-	second.expect("public/app.js", "new", "public/uploads/a", "a", "db.json", "1", "orders/1", "late", "orders/2", "early", "app.log", "")
+	second.expect("public/app.js", "new", "public/uploads/a", "a", "db.json", "1", "orders/1", "late", "orders/2", "early", "app.log", "line")
 	save(t, second.path("db.json"), "2")
 	second.write("key", "k").exit()
 	first.start().expect("public/app.js", "old", "db.json", "2", "orders/2", "early", "key", "k")

@@ -12,6 +12,7 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle/backup"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -24,7 +25,7 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 	if len(u.Kept) == 0 {
 		return nil
 	}
-	baseline := cmp.Or(h.store.scans.loadBaseline(f), &Baseline{})
+	baseline := cmp.Or(h.store.scans.loadBaseline(f), &datascan.Baseline{})
 	seeds := sharedState{seeded: u.Seeded}
 	for queue := slices.Clone(u.Kept); len(queue) > 0; queue = queue[1:] {
 		name := queue[0]
@@ -39,7 +40,7 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 				continue
 			}
 			for _, entry := range entries {
-				isSideFile := TrimJournal(entry) != entry || strings.HasSuffix(entry, ".older")
+				isSideFile := datascan.TrimJournal(entry) != entry || strings.HasSuffix(entry, ".older")
 				if !isSideFile && backup.HasData(h.homePath(u, ""), name+"/"+entry, seeds.isSeeded) {
 					queue = append(queue, name+"/"+entry)
 				}
@@ -84,7 +85,7 @@ func (p releasePath) moveWritten(s *sharedPath, isNew bool) error {
 		return isInside
 	}
 	return walkFiles(s.dir, []string{s.name}, "", func(found string, mtime time.Time) error {
-		file := TrimJournal(found)
+		file := datascan.TrimJournal(found)
 		rel := p.name + strings.TrimPrefix(file, s.name)
 		isWritten := baseline.IsWritten(p.name+strings.TrimPrefix(found, s.name), mtime)
 		if !isWritten || !pathExists(filepath.Join(s.dir.Path(), file)) {
@@ -119,7 +120,7 @@ func (h *handoverManager) forgetRemoved(u *usage, f *supervisor.Files, links map
 		if pathExists(filepath.Join(f.Folder, name)) || !u.isUndeclared(name) {
 			continue
 		}
-		if isRefused || IsInOutput(name) {
+		if isRefused || datascan.IsInOutput(name) {
 			f.Shared = withoutPath(f.Shared, name) // it is linked again
 			continue
 		}

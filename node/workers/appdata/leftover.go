@@ -15,6 +15,7 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/api"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 )
 
@@ -164,9 +165,6 @@ func measureTree(dir string) (files int, bytes int64) {
 	return files, bytes
 }
 
-// Warnings reports superseded versions of shared files, and a nearly full leftover folder.
-func (d *Store) Warnings() []api.Warning { return d.leftovers.listWarnings() }
-
 func (l *leftoverStore) listWarnings() (out []api.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -187,7 +185,7 @@ func (l *leftoverStore) listWarnings() (out []api.Warning) {
 // moveWithJournals is moveSafely for a path that may be a SQLite database. That moves last, so it never arrives without its journals.
 func moveWithJournals(from, to string) error {
 	for _, suffix := range journalSuffixes() {
-		if _, err := os.Lstat(from + suffix); err != nil || !IsSQLite(from) {
+		if _, err := os.Lstat(from + suffix); err != nil || !datascan.IsSQLite(from) {
 			continue
 		}
 		if err := moveSafely(from+suffix, to+suffix); err != nil {

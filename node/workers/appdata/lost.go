@@ -10,6 +10,7 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 )
 
@@ -23,7 +24,7 @@ func (d *Store) newWrittenFunc(f supervisor.Files) writtenFunc {
 	deployed, _ := d.chunks.ModTimes(name, d.ParallelPath(f.Folder, ManifestsFolder))
 	return func(rel string, mtime time.Time) bool {
 		deployedAt, known := deployed[rel]
-		return (!known || deployedAt != mtime.UnixMilli()) && !isSecretFile(mtime)
+		return (!known || deployedAt != mtime.UnixMilli()) && !datascan.IsSecretFile(mtime)
 	}
 }
 
@@ -85,7 +86,7 @@ const maxLostPaths = 5
 func (d *Store) listLostPaths(old supervisor.Files, shared []string) []string {
 	old.Shared = slices.Concat(old.Shared, shared)
 	found := d.scans.scan(old)
-	keepable, lost := splitKeepable(found.Paths, old)
+	keepable, lost := splitKeepable(found.Data, old)
 	for _, name := range keepable {
 		if strings.HasSuffix(old.Folder, managerSuffix) || d.isOtherUsers(old, name) {
 			lost = append(lost, name)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
@@ -39,14 +40,14 @@ func (d *Store) readReceipt(project string) string {
 
 // SelectValuable omits the paths whose loss needs no operator.
 func SelectValuable(paths []string) []string {
-	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !spec.IsFound(path) && IsDisposable(path) })
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !spec.IsFound(path) && datascan.IsNamedLocal(path) })
 }
 
 // IsCommon reports whether this server has what any other had at a path: it is on a network disk, or a .env file.
 func (d *Store) IsCommon(project, path string) bool {
 	home := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project), path)
 	hasEnvFile := spec.IsEnvFile(path) && pathExists(home)
-	return hasEnvFile || IsOnNetworkDisk(home)
+	return hasEnvFile || datascan.IsOnNetworkDisk(home)
 }
 
 // findVanished returns the recorded paths that are not among the present ones, unless the app has deleted them. It renews the receipt.
@@ -75,7 +76,7 @@ func (d *Store) findVanished(project string, present []string) (vanished []strin
 func (d *Store) FindVanished(project string) spec.MissingData {
 	lost := spec.MissingData{Project: project, Node: d.opts.Node, IsEmptied: true}
 	if len(d.opts.Config().Data[project][lost.Node]) > 0 && d.readReceipt(project) != d.identifySharedFolder(project) {
-		present, _ := d.scanProject(project, d.listProjects()[project])
+		present, _, _ := d.scanProject(project, d.listProjects()[project])
 		lost.Paths = d.findVanished(project, present)
 	}
 	return lost

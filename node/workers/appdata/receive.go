@@ -16,6 +16,7 @@ import (
 	"meshnode/node/portable/bundle"
 	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/store/spec"
 )
 
@@ -152,7 +153,7 @@ func canMergeFolders(from, to string) bool {
 func (m *merger) mergeFolder(name, to string) error {
 	entries, err := rights.Names(filepath.Join(m.staging, name))
 	entries = slices.DeleteFunc(entries, func(entry string) bool { // a journal goes where its database does
-		return TrimJournal(entry) != entry && IsSQLite(filepath.Join(m.staging, name, TrimJournal(entry)))
+		return datascan.TrimJournal(entry) != entry && datascan.IsSQLite(filepath.Join(m.staging, name, datascan.TrimJournal(entry)))
 	})
 	for _, entry := range entries {
 		if err == nil {

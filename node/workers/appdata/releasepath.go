@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -59,7 +60,7 @@ func (p releasePath) link(s *sharedPath, moveLate func(displaced *sharedPath) er
 
 // mergeAndLink moves files that the home lacks into it, and links the path. Conflicting app-written files go to the leftover folder.
 func (p releasePath) mergeAndLink(s *sharedPath) error {
-	movesOpenDatabase := !s.hasHome() && IsSQLite(p.fullPath()) && hasWriter(p.fullPath())
+	movesOpenDatabase := !s.hasHome() && datascan.IsSQLite(p.fullPath()) && hasWriter(p.fullPath())
 	if movesOpenDatabase {
 		p.u.MovedInUse = maps.Collect(maps.All(p.u.MovedInUse))
 		p.u.MovedInUse[p.name] = p.release.Folder

@@ -3,12 +3,15 @@ package appdata
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -19,14 +22,19 @@ const maxNotes = 10
 // scanCache scans release folders for data, and remembers what it knows of each until the folder is gone.
 type scanCache struct {
 	store   *Store
-	ownData atomic.Pointer[map[string][]string] // see Store.OwnData
+	ownData atomic.Pointer[map[string][]string]   // see Store.OwnData
+	local   atomic.Pointer[map[string]localFiles] // by project
 
+	startMu sync.Mutex // held while a start is recorded
 	mu      sync.Mutex // guards folders
 	folders map[string]*folderScan
 }
 
+type scanFunc func(dir string, b *datascan.Baseline) datascan.Result
+
 type folderScan struct {
-	baseline  *Baseline
+	baseline  *datascan.Baseline
+	start     *startRecord
 	paths     []string
 	scannedAt time.Time
 	notes     []string
@@ -43,13 +51,38 @@ func (c *scanCache) withFolder(folder string, fn func(*folderScan)) {
 }
 
 func (c *scanCache) forgetRemoved() {
+	c.removeOrphanedStarts()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.folders, func(folder string, _ *folderScan) bool { return isGone(folder) })
 }
 
 // loadBaseline returns nil if the release's files are no longer known.
-func (c *scanCache) loadBaseline(f supervisor.Files) (baseline *Baseline) {
+func (c *scanCache) loadBaseline(f supervisor.Files) *datascan.Baseline {
+	baseline := c.loadDeployed(f)
+	if baseline == nil {
+		return nil
+	}
+	return baseline.WithStarted(c.loadStart(f.Folder).Times).WithScratch(c.listScratch(filepath.Base(filepath.Dir(f.Folder))))
+}
+
+// describeKept returns the baseline of a project's shared folder.
+func (c *scanCache) describeKept(project string, state sharedState) *datascan.Baseline {
+	return datascan.NewKeptBaseline(state.seeded).WithScratch(c.listScratch(project))
+}
+
+// listScratch returns the paths that the apps of a project want left behind.
+func (c *scanCache) listScratch(project string) (paths []string) {
+	for _, app := range c.store.ListDeployed(c.store.opts.Config()) {
+		if len(app.ScratchPaths) > 0 && foldername.Of(app.Bundle.Project) == project {
+			paths = append(paths, app.ScratchPaths...)
+		}
+	}
+	return paths
+}
+
+func (c *scanCache) loadDeployed(f supervisor.Files) (baseline *datascan.Baseline) {
 	c.withFolder(f.Folder, func(s *folderScan) { baseline = s.baseline })
 	name, err := bundle.ParseName(f.Bundle)
 	if baseline != nil || err != nil {
@@ -59,17 +92,19 @@ func (c *scanCache) loadBaseline(f supervisor.Files) (baseline *Baseline) {
 	if err != nil {
 		return nil
 	}
-	baseline = NewBaseline(times, f.AppDir)
+	baseline = datascan.NewBaseline(times, f.AppDir)
 	c.withFolder(f.Folder, func(s *folderScan) { s.baseline = baseline })
 	return baseline
 }
 
-func (c *scanCache) scan(f supervisor.Files) Result {
+func (c *scanCache) scan(f supervisor.Files) datascan.Result { return c.scanWith(datascan.Scan, f) }
+
+func (c *scanCache) scanWith(scan scanFunc, f supervisor.Files) datascan.Result {
 	baseline := c.loadBaseline(f)
 	if baseline == nil {
-		return Result{IsPartial: true}
+		return datascan.Result{IsPartial: true}
 	}
-	return Scan(f.Folder, baseline)
+	return scan(f.Folder, baseline)
 }
 
 // listRecent returns the data that a folder had a moment ago. A rollout asks many times a second.
@@ -77,7 +112,7 @@ func (c *scanCache) listRecent(f supervisor.Files) []string {
 	var known folderScan
 	c.withFolder(f.Folder, func(s *folderScan) { known = *s })
 	if time.Since(known.scannedAt) > 250*time.Millisecond {
-		known.paths, _ = splitKeepable(c.scan(f).Paths, f)
+		known.paths, _ = splitKeepable(c.scan(f).Data, f)
 		c.withFolder(f.Folder, func(s *folderScan) { s.paths, s.scannedAt = known.paths, time.Now() })
 	}
 	return known.paths

@@ -14,14 +14,10 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/secrets"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
-
-// secretFileSeconds is the modification time of each secret file. It tells them from the app's data, until the app changes one.
-const secretFileSeconds = 946684801
-
-func isSecretFile(mtime time.Time) bool { return mtime.Equal(time.Unix(secretFileSeconds, 0)) }
 
 // placeSecretFiles gives a worker's release exactly the secret files of its app.
 func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
@@ -76,7 +72,7 @@ func (d *Store) removeDeployedFile(release supervisor.Files, name string) error 
 }
 
 func isOurs(st unix.Stat_t, err error) bool {
-	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && isSecretFile(time.Unix(st.Mtim.Unix()))
+	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && datascan.IsSecretFile(time.Unix(st.Mtim.Unix()))
 }
 
 // WriteSecretFiles writes files into a folder, for its owner alone. It replaces no file that the release has, or that the app has changed.
@@ -114,7 +110,7 @@ func writeSecretFile(folder, name, content string) error {
 		return err
 	}
 	_, err = file.WriteString(content)
-	stamp := unix.Timeval{Sec: secretFileSeconds}
+	stamp := unix.Timeval{Sec: datascan.SecretFileSeconds}
 	err = errors.Join(err, file.Chown(int(owner.Uid), int(owner.Gid)), unix.Futimes(int(file.Fd()), []unix.Timeval{stamp, stamp}))
 	err = errors.Join(err, file.Close())
 	if err != nil {

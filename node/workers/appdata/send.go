@@ -16,14 +16,16 @@ import (
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/store/spec"
 )
 
 // movableData is the part of a project's data on this server that "meshnode data move" takes away.
 type movableData struct {
-	shared backup.Tree
-	inHome []string
-	since  int64
+	shared      backup.Tree
+	inHome      []string
+	localInHome []string // some of inHome
+	since       int64
 }
 
 // listPaths returns the paths as an archive names them.
@@ -33,6 +35,13 @@ func (m movableData) listPaths() []string {
 		paths = append(paths, spec.FoundInHome+"/"+name)
 	}
 	return paths
+}
+
+// withoutLocal leaves out logs and the like, of which each server keeps its own.
+func (m movableData) withoutLocal() movableData {
+	m.shared.Paths = slices.DeleteFunc(slices.Clone(m.shared.Paths), func(name string) bool { return slices.Contains(m.shared.Local, name) })
+	m.inHome = slices.DeleteFunc(slices.Clone(m.inHome), func(name string) bool { return slices.Contains(m.localInHome, name) })
+	return m
 }
 
 // locateData returns the folder and the name in it of a path in a project's archive.
@@ -48,7 +57,16 @@ func (d *Store) findMovable(b spec.Bundle) (m movableData, _ error) {
 	if err := d.keepForExport(foldername.Of(b.Project)); err != nil {
 		return m, err
 	}
-	return d.listMovable(b)
+	m, err := d.listMovable(b)
+	return m.withoutLocal(), err
+}
+
+// describeProject adds to a shared folder what is in the home of its project's user, and which paths are local.
+func (d *Store) describeProject(shared backup.Tree, state sharedState) movableData {
+	project := filepath.Base(shared.Dir)
+	home := d.scanHome(project)
+	shared.Local = d.listLocal(project, state)
+	return movableData{shared: shared, inHome: home.ListKept(), localInHome: home.Local, since: state.since}
 }
 
 // listMovable sees only what is in the shared folder, or in the home of the project's user.
@@ -60,9 +78,9 @@ func (d *Store) listMovable(b spec.Bundle) (m movableData, _ error) {
 	}
 	state, dir := d.readShared(project), filepath.Join(d.opts.Folder, sharedFolder, project)
 	found := slices.DeleteFunc(slices.Clone(state.kept), func(name string) bool { return isDeclared(state.last, name) })
-	m = movableData{shared: backup.Tree{Dir: dir, Found: found, OnlyPaths: true}, inHome: d.listHomeData(project), since: state.since}
+	m = d.describeProject(backup.Tree{Dir: dir, Found: found, OnlyPaths: true}, state)
 	for _, name := range slices.Concat(b.SharedPaths, found) {
-		if backup.HasData(dir, name, state.isSeeded) && !IsOnNetworkDisk(filepath.Join(dir, name)) {
+		if backup.HasData(dir, name, state.isSeeded) && !datascan.IsOnNetworkDisk(filepath.Join(dir, name)) {
 			m.shared.Paths = withPath(m.shared.Paths, name)
 		}
 	}
@@ -111,7 +129,7 @@ func (d *Store) SendData(b spec.Bundle, out io.Writer) error {
 		paths = append(paths, backup.Path{Project: foldername.Of(b.Project), Name: name})
 	}
 	w := backup.NewWriter(out)
-	if err := errors.Join(w.DeclarePaths(paths), d.addProject(w, m.shared, m.inHome)); err != nil {
+	if err := errors.Join(w.DeclarePaths(paths), d.addProject(w, m)); err != nil {
 		return err
 	}
 	if len(w.Summary.Missing) > 0 {

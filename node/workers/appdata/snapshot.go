@@ -40,7 +40,7 @@ func (d *Store) AddShared(w *backup.Writer) error {
 		}
 		state := d.readShared(filepath.Base(dir))
 		tree := backup.Tree{Dir: dir, Paths: slices.Concat(paths[dir], state.kept), Found: state.kept, IsSeeded: state.isSeeded}
-		if err := d.addProject(w, tree, d.listHomeData(filepath.Base(dir))); err != nil {
+		if err := d.addProject(w, d.describeProject(tree, state)); err != nil {
 			return err
 		}
 	}
@@ -62,13 +62,15 @@ func (d *Store) keepForExport(project string) error {
 }
 
 // addProject archives a shared folder, and some paths in the home of its project's user.
-func (d *Store) addProject(w *backup.Writer, shared backup.Tree, inHome []string) error {
-	project := filepath.Base(shared.Dir)
+func (d *Store) addProject(w *backup.Writer, m movableData) error {
+	project := filepath.Base(m.shared.Dir)
 	name := backup.SharedName(d.opts.Node, project)
-	if err := w.AddTree(shared, name); err != nil || len(inHome) == 0 {
+	if err := w.AddTree(m.shared, name); err != nil || len(m.inHome) == 0 {
 		return err
 	}
-	return w.AddTree(backup.Tree{Dir: d.userHome(project), Paths: inHome, Found: inHome, OnlyPaths: true}, name+"/"+spec.FoundInHome)
+
+	home := backup.Tree{Dir: d.userHome(project), Paths: m.inHome, Found: m.inHome, Local: m.localInHome, OnlyPaths: true}
+	return w.AddTree(home, name+"/"+spec.FoundInHome)
 }
 
 // RestoreShared unpacks shared folders from a snapshot.

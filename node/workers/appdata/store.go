@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/host/isolation"
+	"meshnode/node/portable/api"
 	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
@@ -136,6 +137,11 @@ func (d *Store) BeforeRemove(f supervisor.Files) error { return d.leftovers.save
 
 // AfterRemove forgets the release folders that are gone.
 func (d *Store) AfterRemove() { d.scans.forgetRemoved() }
+
+// Warnings reports superseded versions of shared files, a nearly full leftover folder, and large logs.
+func (d *Store) Warnings() []api.Warning {
+	return append(d.leftovers.listWarnings(), d.listLocalWarnings()...)
+}
 
 // PruneLeftovers removes the oldest files of former releases beyond the limit.
 func (d *Store) PruneLeftovers() { d.leftovers.pruneOldest() }

@@ -10,6 +10,7 @@ import (
 	"meshnode/node/portable/bundle"
 	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
+	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
@@ -95,9 +96,10 @@ func (d *Store) hasUnsharedData(state sharedState, path string) bool {
 // WrittenPaths returns this server's part of a spec.DataMap: the shared paths with files that did not come from a release, and the
 // undeclared data. It never returns nil.
 func (d *Store) WrittenPaths() map[string][]string {
-	written, own := make(map[string][]string), make(map[string][]string)
+	written, own, local := make(map[string][]string), make(map[string][]string), make(map[string]localFiles)
 	for project, declared := range d.listProjects() {
-		paths, data := d.scanProject(project, declared)
+		var paths, data []string
+		paths, data, local[project] = d.scanProject(project, declared)
 		paths = append(paths, d.findVanished(project, paths)...) // they count until their loss is recorded
 		if len(paths) > 0 {
 			written[project] = paths[:min(len(paths), spec.MaxShared)]
@@ -107,23 +109,25 @@ func (d *Store) WrittenPaths() map[string][]string {
 		}
 	}
 	d.scans.ownData.Store(&own)
+	d.scans.local.Store(&local)
 	return written
 }
 
 // scanProject returns a project's part of WrittenPaths and of OwnData.
-func (d *Store) scanProject(project string, declared []string) (written, own []string) {
+func (d *Store) scanProject(project string, declared []string) (written, own []string, local localFiles) {
 	folder := foldername.Of(project)
 	state := d.readShared(folder)
 	dir := filepath.Join(d.opts.Folder, sharedFolder, folder)
-	seeds := NewBaseline(state.seeded, "")
-	written = append(d.listWrittenShared(project, state, declared), d.listFound(project, state, seeds)...)
+	seeds := d.scans.describeKept(folder, state)
+	found, local := d.listFound(project, state, seeds)
+	written = append(d.listWrittenShared(project, state, declared), found...)
 	written = written[:min(len(written), spec.MaxShared)]
 	for _, path := range written {
-		if spec.IsFound(path) || (!spec.IsEnvFile(path) && HasData(dir, path, seeds)) {
+		if spec.IsFound(path) || (!spec.IsEnvFile(path) && datascan.HasData(dir, path, seeds)) {
 			own = append(own, path)
 		}
 	}
-	return written, own
+	return written, own, local
 }
 
 // OwnData returns the last result of WrittenPaths, without the shared paths that hold only caches or logs, or are on a network disk.
@@ -191,41 +195,47 @@ func (d *Store) listWrittenShared(project string, state sharedState, paths []str
 	})
 }
 
-// listFound returns a project's undeclared data, whether it is kept already or still in a release folder.
-func (d *Store) listFound(project string, state sharedState, seeds *Baseline) (found []string) {
-	dir := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
-	add := func(place, path string) {
-		if len(found) >= spec.MaxShared || spec.ValidateShared(path) != nil {
-			return
+// listFound returns a project's undeclared data and its local files, whether they are kept already or still in a release folder.
+func (d *Store) listFound(project string, state sharedState, seeds *datascan.Baseline) (found []string, local localFiles) {
+	folder := foldername.Of(project)
+	local = localFiles{sizes: make(map[string]int64), budget: maxMeasuredFiles}
+	add := func(place, root string, scanned datascan.Result) {
+		for _, path := range scanned.Data {
+			isUndeclared := place == spec.FoundInHome || !isDeclared(state.last, path)
+			if len(found) < spec.MaxShared && spec.ValidateShared(path) == nil && isUndeclared {
+				found = withPath(found, place+"/"+path)
+			}
 		}
-		if place == spec.FoundInHome || !isDeclared(state.last, path) {
-			found = withPath(found, place+"/"+path)
+		for _, path := range scanned.Local {
+			local.add(place, root, path)
 		}
 	}
-	for _, path := range d.listHomeData(foldername.Of(project)) {
-		add(spec.FoundInHome, path)
-	}
+
+	add(spec.FoundInHome, d.userHome(folder), d.scanHome(folder))
+
+	dir := filepath.Join(d.opts.Folder, sharedFolder, folder)
 	for _, path := range state.kept {
-		if len(found) < spec.MaxShared && HasData(dir, path, seeds) {
-			add(spec.FoundInRelease, path)
+		switch {
+		case len(found) >= spec.MaxShared:
+		case datascan.HasData(dir, path, seeds):
+			add(spec.FoundInRelease, dir, datascan.Result{Data: []string{path}})
+		case backup.HasData(dir, path, state.isSeeded):
+			local.add(spec.FoundInRelease, dir, path)
 		}
 	}
+
 	for _, f := range state.writable {
-		for _, path := range d.scans.scan(f).Paths {
-			add(spec.FoundInRelease, path)
-		}
+		add(spec.FoundInRelease, f.Folder, d.scans.scan(f))
 	}
 	slices.Sort(found)
-	return found
+	return found, local
 }
 
-func (d *Store) listHomeData(folder string) []string { return d.scanHome(folder).Paths }
-
-func (d *Store) scanHome(folder string) Result {
+func (d *Store) scanHome(folder string) datascan.Result {
 	if d.userHome(folder) == "" {
-		return Result{}
+		return datascan.Result{}
 	}
-	return Scan(d.userHome(folder), NewHomeBaseline())
+	return datascan.Scan(d.userHome(folder), datascan.NewHomeBaseline())
 }
 
 // FindEmptyDataFolder returns a folder that an app has made for its data and not filled yet, as a path of a spec.DataMap, or "".

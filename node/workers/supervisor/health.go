@@ -46,6 +46,9 @@ func (p healthCheck) run(dead <-chan struct{}) {
 		return !isClosed(dead)
 	}
 	if !p.loadRecord().Ready {
+		if files := p.sup.o.Files; files != nil && p.hasListened() {
+			files.RecordStart(p.spec, p.started)
+		}
 		for isChecked {
 			err := p.check()
 			if err == nil {

@@ -109,12 +109,14 @@ type Files struct {
 	Shared []string `json:"shared,omitempty"`  // Shared are the paths that outlast the release.
 }
 
-// FileTracker is told of each process of a worker, in the slot's goroutine. It may block for its disk.
+// FileTracker is told of each process of a worker. It may block for its disk.
 type FileTracker interface {
 	// BeforeStart is called directly before a process starts. An error is a failed start.
 	BeforeStart(Spec) error
 	// Adopted is called in place of BeforeStart for a process of the node's former run.
 	Adopted(Spec)
+	// RecordStart is called when a process that began then listens, and has had no request yet.
+	RecordStart(Spec, time.Time)
 	// AfterExit is called when a process has ended, before the slot shows it, or could not be started after BeforeStart.
 	AfterExit(Spec)
 }

@@ -26,6 +26,10 @@ func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 		for i, shared := range next.Bundle.SharedPaths {
 			next.Bundle.SharedPaths[i] = path.Join(p.Subdir, shared)
 		}
+		next.ScratchPaths = nil
+		for _, scratch := range app.ScratchPaths {
+			next.ScratchPaths = append(next.ScratchPaths, path.Join(p.Subdir, scratch))
+		}
 		// Without an app file (no file.keys), a deployed single-worker app with shared paths keeps its choice of being pinned or not.
 		keepUnpinned := len(d.file.keys) == 0 && old.Placement.Total == 1 && (len(old.Bundle.SharedPaths) > 0 ||
 			(len(next.Bundle.SharedPaths) == 0 && !old.FollowsData()))

@@ -20,6 +20,8 @@ type Feature Level
 const (
 	// Brought is the field spec.App.Brought.
 	Brought Feature = 18
+	// FileRules are the fields spec.App.ScratchPaths and Prefers.
+	FileRules Feature = 18
 	// EncodedFiles are secret files that are no plain text.
 	EncodedFiles Feature = 18
 )

@@ -92,6 +92,9 @@ var (
 	LeftoversFull = Kind{"left_full", warning,
 		"apps have left {size} MiB in previous releases on {subject}; above {limit} MiB the oldest files are removed",
 		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
+	LargeLogs = Kind{"large_logs", warning,
+		"on {subject}, the logs and caches of {project} have grown to {size} MiB, most of it in {path}; each copy and snapshot has them",
+		"let the app rotate its logs or print them, or list the path under scratch_paths in the app file"}
 
 	DNSPortClosed = Kind{"dns", warning, "{subject} cannot answer DNS queries, so it gets no visitors: {why}",
 		"free port 53 there, or let the other program listen on 127.0.0.1 only; the node needs CAP_NET_BIND_SERVICE"}

@@ -79,7 +79,7 @@ func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	}
 	t := e.findTarget(project, rel, h)
 	if rel == t.Name && BeginsFoundData(h) {
-		t.IsFound = true
+		t.IsFound, t.IsLocal = true, beginsLocal(h)
 	}
 	t.addEntry(rel, h, body)
 	return nil

@@ -26,13 +26,21 @@ type Path struct {
 	MayAdd bool `json:"add,omitempty"`
 	// IsFound is set by Extract for data that no app declares.
 	IsFound bool `json:"-"`
+	// IsLocal is set by Extract for logs and the like, of which each server has its own.
+	IsLocal bool `json:"local,omitempty"`
 }
 
 // foundComment marks the entry at which undeclared data begins. tar ignores a comment.
 const foundComment = "data found by meshnode"
 
 // BeginsFoundData reports whether an entry is a path that a server has found data at, although no app declares it.
-func BeginsFoundData(h *tar.Header) bool { return h.PAXRecords["comment"] == foundComment }
+func BeginsFoundData(h *tar.Header) bool {
+	return h.PAXRecords["comment"] == foundComment || beginsLocal(h)
+}
+
+const localComment = foundComment + ", local"
+
+func beginsLocal(h *tar.Header) bool { return h.PAXRecords["comment"] == localComment }
 
 // MarkFoundData makes BeginsFoundData true.
 func MarkFoundData(h *tar.Header) { h.PAXRecords = map[string]string{"comment": foundComment} }

@@ -40,6 +40,8 @@ type Tree struct {
 	IsSeeded SeededFunc
 	// Found are those of Paths that no app declares.
 	Found []string
+	// Local are those of Found that have only logs or the like.
+	Local []string
 	// OnlyPaths leaves out everything else in Dir.
 	OnlyPaths bool
 }
@@ -78,7 +80,10 @@ func (t treeWriter) newHeader(name string, kind byte, st unix.Stat_t) *tar.Heade
 	}
 	h := &tar.Header{Typeflag: kind, Name: name, Mode: int64(st.Mode & 0o777), ModTime: time.Unix(st.Mtim.Unix()),
 		Uid: int(st.Uid), Gid: int(st.Gid), Uname: t.users[st.Uid], Gname: t.groups[st.Gid], ChangeTime: time.Unix(st.Ctim.Unix())}
-	if slices.Contains(t.Found, strings.Trim(strings.TrimPrefix(name, t.rootName), "/")) {
+	switch rel := strings.Trim(strings.TrimPrefix(name, t.rootName), "/"); {
+	case slices.Contains(t.Local, rel):
+		h.PAXRecords = map[string]string{"comment": localComment}
+	case slices.Contains(t.Found, rel):
 		MarkFoundData(h)
 	}
 	return h
