@@ -1,7 +1,6 @@
 package project
 
 import (
-	"bytes"
 	"io"
 	"os"
 	"path"
@@ -152,13 +151,14 @@ func (s *selector) mayBeSetting(name string) bool {
 		return false
 	}
 
-	isServed := secretfile.MayServe(name) && slices.ContainsFunc(s.Apps, func(app spec.App) bool {
+	isInRoot := slices.ContainsFunc(s.Apps, func(app spec.App) bool {
 		root := app.Web.Root
 		if app.IsFileServer() {
 			root = app.Command[len(app.Command)-1]
 		}
 		return root != "" && appfile.IsWithin(root, full)
 	})
+	isServed := secretfile.MayServe(name) && (isInRoot || strings.Contains("/"+name, "/public/"))
 	return !isServed && !s.isDatabase(name) && !beginsWith(full, "#!") && !beginsWith(full, "\x7fELF")
 }
 
@@ -168,16 +168,18 @@ func (s *selector) isDatabase(name string) bool {
 	return beginsWith(filepath.Join(s.Root, journalSuffixRE.ReplaceAllString(name, "")), "SQLite format 3\x00")
 }
 
-func beginsWith(name, prefix string) bool {
+func beginsWith(name, prefix string) bool { return string(readStart(name, len(prefix))) == prefix }
+
+func readStart(name string, size int) []byte {
 	if !stat.IsRegular(name) {
-		return false
+		return nil
 	}
 	file, err := os.Open(name)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer file.Close()
 
-	start, _ := io.ReadAll(io.LimitReader(file, int64(len(prefix)))) // packing reports what cannot be read
-	return bytes.Equal(start, []byte(prefix))
+	start, _ := io.ReadAll(io.LimitReader(file, int64(size))) // packing reports what cannot be read
+	return start
 }

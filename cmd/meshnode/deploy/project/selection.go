@@ -38,6 +38,8 @@ type Selection struct {
 	Settings []string // stored like secrets
 	Sent     []string // ignored, and sent only because the folder is taken as it is
 	IsAsIs   bool
+	// Copies has the entries of Staying that a build has copied into its output, by the copy.
+	Copies map[string]string
 
 	local        map[string]bool // Staying
 	committed    map[string]bool // of FileRules.Stored
@@ -78,6 +80,7 @@ type selector struct {
 	ignored    map[string]bool // as git lists them
 	appFolders []string
 	outputs    []string        // what the apps run or serve
+	visited    map[string]bool // of the ignored entries
 	used       map[string]bool // folders of which something is sent
 }
 
@@ -85,6 +88,7 @@ type selector struct {
 func (p *Project) Select(ctx context.Context, rules FileRules) (Selection, error) {
 	s := &selector{Project: p, FileRules: rules, ignored: make(map[string]bool), used: make(map[string]bool)}
 	s.local, s.committed = make(map[string]bool), make(map[string]bool)
+	s.Copies, s.visited = make(map[string]string), make(map[string]bool)
 	s.appFolders = append(p.relativePaths(p.ListSettingsFolders()), ".")
 	s.keepsFolders = !rules.ServerBuilds
 
@@ -101,6 +105,9 @@ func (p *Project) Select(ctx context.Context, rules FileRules) (Selection, error
 	}
 
 	err = bundle.Walk(p.Root, func(entry bundle.Entry) error {
+		if s.isListed(entry.Path) || s.isListed(entry.Path+"/") {
+			s.visited[entry.Path] = true
+		}
 		if entry.IsDir {
 			return s.visitFolder(ctx, entry)
 		}
@@ -108,6 +115,9 @@ func (p *Project) Select(ctx context.Context, rules FileRules) (Selection, error
 		return nil
 	})
 	s.joinStaying()
+	if !s.IsAsIs {
+		s.findCopies()
+	}
 	return s.Selection, err
 }
 

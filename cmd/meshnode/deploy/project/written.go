@@ -14,8 +14,8 @@ import (
 // writtenRecord is what the builds that deploy has run in a folder have written. An incremental build writes only what has changed, so
 // a file counts until something else changes it.
 type writtenRecord struct {
-	Stage string           `json:"stage"`
-	Files map[string]int64 `json:"files"` // the ctime in nanoseconds, by absolute path
+	Settings string           `json:"settings"` // the stage, and the env files that the last build could use
+	Files    map[string]int64 `json:"files"`    // the ctime in nanoseconds, by absolute path
 }
 
 func (r BuildRecord) writtenPath() BuildRecord {
@@ -28,7 +28,7 @@ func (r BuildRecord) writtenPath() BuildRecord {
 // Written are the files that deploy's own builds on this machine have made, by absolute path.
 type Written struct {
 	files map[string]int64
-	// IsWhole is false if the last of these builds was for another stage, or something has changed one of its files since.
+	// IsWhole is false if the last of these builds had other settings, or something has changed one of its files since.
 	IsWhole bool
 }
 
@@ -36,11 +36,11 @@ type Written struct {
 func (r BuildRecord) HasWritten() bool { return stat.IsRegular(string(r.writtenPath())) }
 
 // ReadWritten returns the recorded files that are unchanged.
-func (r BuildRecord) ReadWritten(stage string) Written {
+func (r BuildRecord) ReadWritten(settings string) Written {
 	var record writtenRecord
 	err := json.Unmarshal([]byte(ReadText("/", string(r.writtenPath()))), &record)
 
-	w := Written{files: make(map[string]int64), IsWhole: err == nil && record.Stage == stage}
+	w := Written{files: make(map[string]int64), IsWhole: err == nil && record.Settings == settings}
 	for name, ctime := range record.Files {
 		if readFileTime(name).ctime.UnixNano() == ctime {
 			w.files[name] = ctime
@@ -52,8 +52,8 @@ func (r BuildRecord) ReadWritten(stage string) Written {
 }
 
 // RecordWritten adds the files below root that have changed since a build began, and returns all.
-func (r BuildRecord) RecordWritten(root, stage string, begun time.Time) Written {
-	w := r.ReadWritten(stage)
+func (r BuildRecord) RecordWritten(root, settings string, begun time.Time) Written {
+	w := r.ReadWritten(settings)
 	w.IsWhole = true
 
 	_ = fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
@@ -71,7 +71,7 @@ func (r BuildRecord) RecordWritten(root, stage string, begun time.Time) Written 
 		return nil
 	})
 
-	text, err := json.Marshal(writtenRecord{Stage: stage, Files: w.files})
+	text, err := json.Marshal(writtenRecord{Settings: settings, Files: w.files})
 	if err == nil {
 		r.writtenPath().writeState(string(text))
 	}

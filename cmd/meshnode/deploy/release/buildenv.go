@@ -21,24 +21,36 @@ type dotenvFile struct {
 
 // listDotenvFiles returns the files that a build on this machine would load, the one that wins last. It returns none for a folder that is
 // sent as it is.
-func (b *builder) listDotenvFiles(ctx context.Context) ([]dotenvFile, error) {
-	selection, err := b.folder.Select(ctx, b.newFileRules())
+func (d *draft) listDotenvFiles(ctx context.Context) ([]dotenvFile, error) {
+	selection, err := d.folder.Select(ctx, d.newFileRules())
 	if err != nil || selection.IsAsIs {
 		return nil, err
 	}
 
 	var files []dotenvFile
-	for _, dir := range b.folder.ListSettingsFolders() {
-		for _, base := range slices.Backward(append([]string{".env." + b.Stage}, project.ListDotenvFiles()...)) {
+	for _, dir := range d.folder.ListSettingsFolders() {
+		for _, base := range slices.Backward(append([]string{".env." + d.Stage}, project.ListDotenvFiles()...)) {
 			full := filepath.Join(dir, base)
-			name, _ := filepath.Rel(b.folder.Root, full) // both are absolute
+			name, _ := filepath.Rel(d.folder.Root, full) // both are absolute
 			file := dotenvFile{name: name, variables: project.ReadEnvFile(dir, base)}
-			file.isSent = slices.Contains(slices.Concat(selection.Settings, b.listNamedFiles()), name) ||
-				(len(file.variables) > 0 && project.IsCommitted(ctx, b.folder.Root, full, b.Environ))
+			file.isSent = slices.Contains(slices.Concat(selection.Settings, d.listNamedFiles()), name) ||
+				(len(file.variables) > 0 && project.IsCommitted(ctx, d.folder.Root, full, d.Environ))
 			files = append(files, file)
 		}
 	}
 	return files, nil
+}
+
+// describeBuildSettings returns a text that changes if a build on this machine would load other env files.
+func (d *draft) describeBuildSettings(ctx context.Context) string {
+	files, _ := d.listDotenvFiles(ctx) // the selection of the files reports it
+	text := d.Stage
+	for _, file := range files {
+		if file.isSent {
+			text += " " + file.name
+		}
+	}
+	return text
 }
 
 // reachesPages reports whether a file has a variable that the build may use, and that the apps do not override.

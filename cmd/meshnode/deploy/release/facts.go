@@ -100,7 +100,7 @@ func (d *draft) inspect(ctx context.Context) (f Facts, err error) {
 	}
 
 	f.HasInstallScript = p.HasInstallScript() && !f.IsStandalone
-	isRecorded := f.BuildOn == BuildHere && d.describeBuild(f).Record.ReadWritten(d.Stage).IsWhole
+	isRecorded := f.BuildOn == BuildHere && d.describeBuild(f).Record.ReadWritten(d.describeBuildSettings(ctx)).IsWhole
 	if (f.expectsOutput() || f.HasInstallScript) && !isRecorded {
 		f.Unexplained, err = d.findUnexplained(ctx)
 	}

@@ -57,7 +57,7 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 		return fmt.Errorf("build: %w", err)
 	}
 	if command != "true" {
-		b.written = build.Record.RecordWritten(project.CommonFolder([]string{dir, p.InstallRoot()}), b.Stage, begun)
+		b.written = build.Record.RecordWritten(project.CommonFolder([]string{dir, p.InstallRoot()}), b.describeBuildSettings(ctx), begun)
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func loadAndBuild(ctx context.Context, src *source) (*builder, error) {
 	if b.choice.Place == BuildHere {
 		err = b.runLocalBuild(ctx)
 	} else if b.facts.BuildOn == BuildHere {
-		b.written = b.describeBuild(b.facts).Record.ReadWritten(b.Stage)
+		b.written = b.describeBuild(b.facts).Record.ReadWritten(b.describeBuildSettings(ctx))
 	}
 	if err == nil && loadsAgain {
 		b.draft, err = src.loadBuilt(ctx)

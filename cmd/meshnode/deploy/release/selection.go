@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -108,6 +109,11 @@ func (b *builder) checkLostFiles(ctx context.Context, apps []spec.App) error {
 		isStored := main.HasVariable(spec.SecretFilePrefix + entry)
 		return isStored || slices.Contains(b.SharedEnv, strings.TrimSuffix(entry, "/")+"-")
 	})
+	for copied, original := range b.selection.Copies {
+		if slices.Contains(entries, original) {
+			entries = append(entries, copied)
+		}
+	}
 	running, err := b.findEntries(ctx, old.Bundle, entries)
 	if err != nil { // the answer in the ignore file also gets past a release whose files are lost
 		b.Logf("warning: %v", err)
@@ -125,7 +131,10 @@ func (b *builder) checkLostFiles(ctx context.Context, apps []spec.App) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return b.confirmLoss(old.Name, lost)
+	for i, entry := range lost {
+		lost[i] = cmp.Or(b.selection.Copies[entry], entry)
+	}
+	return b.confirmLoss(old.Name, slices.Compact(slices.Sorted(slices.Values(lost))))
 }
 
 // findEntries returns those of the local files and folders that a release has too.

@@ -7,6 +7,7 @@ import (
 	"meshnode/e2e/lab"
 	"meshnode/e2e/support/fixture"
 	"meshnode/e2e/support/project"
+	"meshnode/e2e/support/traffic"
 )
 
 func TestPagesAreBuiltWithTheStoredEnvFile(t *testing.T) {
@@ -36,6 +37,33 @@ func TestPagesAreBuiltWithTheStoredEnvFile(t *testing.T) {
 		runWith(p, 0, "", "deploy", "-project", "blog", "-build", "npm run build")
 		expectSite(p, "blog.test", "/", "api=test")
 	}
+}
+
+func TestOutputHasNoCopyOfAnIgnoredFile(t *testing.T) {
+	p, _ := newProject(t, 1, "name: shop, root: dist, hosts: [shop.test], tls: off")
+	p.Write("package.json", `{"scripts": {"build": "rm -rf dist; cp -r public dist; node --env-file=.env.local page.js >dist/index.html"}}`)
+	p.Write("page.js", "process.stdout.write('api=' + process.env.VITE_API)")
+	p.Write("public/robots.txt", "public")
+	commitAll(p, "dist/", "*.local", "*.csv", "drafts/")
+	p.Write(".env.local", "VITE_API=live")
+	p.Write("public/customers.csv", "private")
+	p.Write("public/drafts/a/news.html", "private")
+	fixture.RunShell(t, p.Dir, "npm run -s build")
+	runWith(p, 0, "", "deploy", "-build", "true")
+
+	project.ExpectText(t, runWith(p, 2, "", "deploy", "-build", "", "-build-on", "here", "-keep-env"), "public/customers.csv, public/drafts/")
+	p.Write(".meshnodeignore", "/public/customers.csv\n/public/drafts/")
+	runWith(p, 0, "", "deploy", "-build", "", "-build-on", "here")
+	expectSite(p, "shop.test", "/", "api=")
+	for _, path := range []string{"/drafts/a/news.html", "/customers.csv"} {
+		if page, _ := traffic.AskSite(t.Context(), p.Lab, p.N.URL(80, path), "shop.test"); page == "private" {
+			t.Errorf("%s is public", path)
+		}
+	}
+
+	t.Log("an env file that is stored later is a reason to build")
+	runWith(p, 0, "", "deploy", "-secret-env", "file:.env.local")
+	expectSite(p, "shop.test", "/", "api=live")
 }
 
 func TestStageFromCIHasWhatTheBuildWrites(t *testing.T) {
