@@ -34,6 +34,7 @@ import (
 	"meshnode/node/traffic/dataplane/primaries"
 	"meshnode/node/traffic/visitors"
 	"meshnode/node/workers"
+	"meshnode/node/workers/admission"
 	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
 	"meshnode/node/workers/supervisor"
@@ -292,6 +293,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 		Deployed: dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.Data.PrepareRights, Assets: kept,
 			FindUser: func(app spec.App) (*rights.User, error) { return supervisor.LookupRights(files.Data.AccountOf(app)) }},
 		Files:     files.Data,
+		Gate:      &admission.Gate{Data: files.Data, Config: n.cluster.State, CountServers: n.cluster.CountHosts},
 		Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
 			CanCertify: certs.CanCertify, Challenge: n.certs.Challenge, VerifyClientCert: certs.VerifyClientCert},

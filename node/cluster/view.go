@@ -71,6 +71,16 @@ func (v *View) CountAlive() int {
 	return n
 }
 
+// CountHosts returns the number of members that are up and may run an app.
+func (v *View) CountHosts(app spec.App) (n int) {
+	for _, m := range v.Members() {
+		if m.Status.Up() && !m.NoWorkers && app.Placement.Allows(m.Name, m.Zone, m.Tags) {
+			n++
+		}
+	}
+	return n
+}
+
 // MemberByID returns the member with the given ID.
 func (v *View) MemberByID(id string) (mesh.Member, bool) {
 	for _, m := range v.Members() {

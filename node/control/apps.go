@@ -47,6 +47,7 @@ func (c *appController) routes() []api.Route {
 		api.OpReload.Handle(c.handleReload), api.OpScale.Handle(c.handleScale), api.OpStop.Handle(c.handleStop),
 		api.OpDelete.Handle(c.handleDelete), api.OpPurge.Handle(c.handlePurge),
 		api.OpMatchSecrets.Handle(c.handleUnchangedSecrets), api.OpMatchProduction.Handle(c.handleMatchProduction),
+		api.OpContested.Handle(c.handleContested),
 		api.OpReleases.Handle(c.releases), api.OpRollback.Handle(c.rollback), api.OpPromote.Handle(c.promote),
 		api.OpDeploy.Handle(c.handleDeploy), api.OpDeployment.Handle(c.handleDeployment).Watchable(watchConfig(c.cluster)),
 		api.OpRollbackProject.Handle(c.handleProjectRollback), api.OpDrain.Handle(c.handleDrain), api.OpProjects.Handle(c.handleProjects),

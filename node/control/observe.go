@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -11,8 +12,8 @@ import (
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/api/findings"
 	"meshnode/node/portable/evidence"
+	"meshnode/node/workers/admission"
 	"meshnode/node/workers/appdata"
-	"meshnode/node/workers/appdata/datascan"
 	prints "meshnode/node/workers/logs"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
@@ -52,20 +53,19 @@ func (c *localController) readReport(app spec.App, worker supervisor.Status) (se
 	seen.HasStreams = picker != nil && picker.HasSubscribers(worker.Worker, time.Now())
 	facts, mayReport := c.sup.ReadFacts(app.Name, worker.Slot)
 	seen.LacksPreload = !mayReport && worker.State == supervisor.StateReady
+	seen.HasTimer = facts.HasTimer
 	if facts.At.Sub(worker.StartedAt) < connectTime { // it may not have reached its broker yet
 		seen.IsEarly = mayReport && time.Since(worker.StartedAt) < longestWait && evidence.AwaitsReport(app.Scaling.Clues)
 		return seen
 	}
-	seen.HasReport, seen.Packages = true, evidence.SelectPackages(facts.Packages)
-	seen.IsCommonJS, seen.TakesWebSockets, seen.HasBroker = facts.IsCommonJS, facts.TakesWebSockets, facts.HasBroker
-	return seen
+	return admission.AddFacts(seen, facts)
 }
 
 // inspectWorker adds to the report of an app's only worker what it holds open, listens on and has warned of.
 func (c *localController) inspectWorker(app spec.App, worker supervisor.Status) api.Observation {
 	const searchTimeout = 500 * time.Millisecond
 	seen, pids := c.readReport(app, worker), listProcesses(worker)
-	seen.Database, seen.SharesDatabase = findOpenDatabase(pids)
+	seen.Database, seen.SharesDatabase = admission.FindOpenDatabase(pids)
 	ownPorts, err := procfs.Listening(pids)
 	seen.HasNoPort = err == nil && len(ownPorts)+len(app.Listen)+len(app.Learned) == 0 && !app.Web.IsSite()
 	for _, l := range c.plane.Listeners() { // a port is learned only after a while
@@ -90,22 +90,6 @@ func listProcesses(worker supervisor.Status) []int {
 	return procfs.ListGroups([]int{worker.PID})[worker.PID]
 }
 
-// findOpenDatabase prefers a file that no second process could use.
-func findOpenDatabase(pids []int) (name string, isShared bool) {
-	for _, pid := range pids {
-		for _, file := range procfs.ListWritableFiles(pid) {
-			if !evidence.IsDatabase(file.Path, file.IsLocked) {
-				continue
-			}
-			if file.IsExclusive || !datascan.MayBeSQLite(file.Path) {
-				return file.Path, false
-			}
-			name, isShared = file.Path, true
-		}
-	}
-	return name, isShared
-}
-
 // hasDataElsewhere reports whether an app keeps data outside the folders that this server scans. The kernel counts a process's writes, but
 // does not say where they went.
 func (c *appController) hasDataElsewhere(app spec.App) bool {
@@ -114,7 +98,7 @@ func (c *appController) hasDataElsewhere(app spec.App) bool {
 			return false
 		}
 		pids := procfs.ListTree(worker.PID)
-		name, _ := findOpenDatabase(pids)
+		name, _ := admission.FindOpenDatabase(pids)
 		return name != "" || c.hasWritten(app, worker, pids)
 	})
 }
@@ -136,6 +120,7 @@ func reviewScaling(state *spec.Cluster, reports map[string]api.LocalStatus) (out
 		app, now := state.Apps.Get(name), running[name]
 		now.Data, now.Project = slices.Sorted(maps.Keys(now.Seen.Files)), projects[app.ProjectName()]
 		m, isCertain := evidence.Review(app, now)
+		m = cmp.Or(m, evidence.DescribeHold(app, len(now.Project) > 1))
 		switch {
 		case m.What == "", app.Rollout.Open():
 		case isCertain:

@@ -19,7 +19,7 @@ func (c *Control) PeerRoutes() []api.Route {
 		c.databases.PeerRoute(), api.OpLocalOwnUser.Handle(c.view.self.handleLocalOwnUser),
 		api.OpLocalMoveData.Handle(c.recovery.handleMoveData), api.OpLocalSendData.Handle(c.recovery.handleSendData),
 		api.OpLocalBackup.Handle(c.recovery.handleLocalBackup), api.OpLocalRestoreShared.Handle(c.recovery.handleLocalRestore),
-		c.disk.Route(),
+		c.disk.Route(), api.OpLocalContested.Handle(c.view.self.handleLocalContested),
 		api.OpForget.Handle(c.view.handleRemoveServer), api.OpLocalLeave.Handle(c.view.handleLocalLeave),
 	)
 }

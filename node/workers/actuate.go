@@ -130,6 +130,7 @@ func (w *Workers) startWorker(c *spec.Cluster, app spec.App, s reconcile.Step, w
 	slots := w.plane.Supervisor.StatusOf(s.App)
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
 	worker.Trial = planTrial(c, app)
+	worker.Trial.ChecksState = evidence.IsGuarded(app) && isRefusable(c, app)
 	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
 		(s.Kind == reconcile.Start && mayRepeatRun(c, app, w.startedAt, time.Now()))
 	// A step, such as a migration, runs only after this server has claimed it through Raft.

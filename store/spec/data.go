@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,6 +74,27 @@ const (
 	SideApp     Side = "app"
 	SideRelease Side = "release"
 )
+
+// FindPreferred returns whose version of a file is used, or "". The answer for the innermost path counts.
+func (a App) FindPreferred(name string) Side {
+	for ; name != "." && name != "/"; name = path.Dir(name) {
+		if side, isKnown := a.Prefers[name]; isKnown {
+			return side
+		}
+	}
+	return ""
+}
+
+// MayUseFoundData is false beside a pinned app, which is more likely to have written the project's undeclared data.
+func (a App) MayUseFoundData(all iter.Seq2[string, App]) bool {
+	for name, other := range all {
+		isOwner := other.Placement.Pinned && !other.LooksLikeStep()
+		if name != a.Name && other.Bundle.Project == a.Bundle.Project && isOwner {
+			return false
+		}
+	}
+	return !a.Process.ManagesCluster
+}
 
 // IsFound reports whether a path of a DataMap was found by a server, as opposed to declared as a shared path.
 func IsFound(path string) bool { return Within(path, FoundInRelease) || Within(path, FoundInHome) }

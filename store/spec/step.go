@@ -66,6 +66,9 @@ func (a App) IsJobWithoutClients() bool {
 		!a.Web.IsHTTP()
 }
 
+// IsCertainStep reports whether a program that looks like a step is one however long it runs. One of a PM2 file may never exit.
+func (a App) IsCertainStep() bool { return a.Placement.IsSingle() && !a.IsLimited() }
+
 // LooksLikeStep reports whether the app is configured like a program that runs once and serves no clients.
 func (a App) LooksLikeStep() bool {
 	return a.Restart.Off &&

@@ -92,6 +92,12 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 	}
 	for i, app := range f.apps {
 		f.apps[i] = project.WithStartDefaults(app, have[app.Name])
+		if have[app.Name].Name == "" {
+			f.apps[i], err = c.newCaller(client).ScaleInPlace(ctx, f.apps[i], f.file.NamesNumber(app.Name))
+		}
+		if err != nil {
+			return planning.Plan{}, err
+		}
 		c.newCaller(client).PreserveSecrets(have[app.Name], app)
 		if old := have[app.Name]; old.Name != "" && !project.AreNested(old.Dir, app.Dir) &&
 			(spec.Origins{project.Origin(app.Dir)}).IsOtherRepository(spec.Origins{project.Origin(old.Dir)}) {

@@ -3,8 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/appfile"
 	"meshnode/node/portable/config"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 
@@ -58,6 +61,7 @@ func deployVerb() verb {
 				return spec.ValidateShared(path)
 			})
 			f.declareBuildFlags(fs)
+			f.declareStateFlags(fs)
 			f.declareSchedules(fs)
 			f.declarePreview(fs)
 			f.declareLeaveFiles(fs)
@@ -101,6 +105,30 @@ func declareSharedEnv(fs *flag.FlagSet, names *[]string) {
 
 func (f *deployFlags) declareIsolate(fs *flag.FlagSet) {
 	fs.BoolVar(&f.request.Isolate, "isolate", false, "give a project that still runs as root its own user, and close its sites' ports")
+}
+
+func (f *deployFlags) declareStateFlags(fs *flag.FlagSet) {
+	f.request.Prefers = make(map[string]spec.Side)
+	for _, side := range []spec.Side{spec.SideApp, spec.SideRelease} {
+		usage := "`path` at which the " + string(side) + "'s version is used if both have changed a file; later deploys remember it"
+		fs.Func("prefer-"+string(side), usage, func(name string) error {
+			name = path.Clean(name)
+			if !filepath.IsLocal(name) || name == "." {
+				return errors.New("give a file or folder from the top of the project, like locales/en.json")
+			}
+			f.request.Prefers[name] = side
+			return nil
+		})
+	}
+
+	fs.Func("accept-risk", "`kinds` of new state that may run on several workers, like timers,uploads; later deploys remember them",
+		func(list string) (err error) {
+			for risk := range strings.SplitSeq(list, ",") {
+				f.request.AcceptedRisks = append(f.request.AcceptedRisks, risk)
+				err = cmp.Or(err, config.OneOf(risk, evidence.ListRisks()))
+			}
+			return err
+		})
 }
 
 func (f *deployFlags) declareBuildFlags(fs *flag.FlagSet) {

@@ -282,6 +282,8 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 		app = project.WithStartDefaults(app, spec.App{})
 		if f.replace && (err == nil || changesService(ctx, client, app)) {
 			app, err = f.over(ctx, c, client, app, input{args: []string{script}, after: in.after})
+		} else if err == nil {
+			app, err = c.newCaller(client).ScaleInPlace(ctx, app, f.app.IsSet("i") || f.app.IsSet("total"))
 		}
 		if err != nil {
 			return err

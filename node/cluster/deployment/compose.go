@@ -52,7 +52,7 @@ func Compose(r Request, c *spec.Cluster, reports map[string]api.LocalStatus) (sp
 	d, blockReason := r.Deployment, ""
 	for i, w := range r.Apps {
 		// An app without restarts is usually a step, but the last app of a PM2 file may be a daemon.
-		mayBeDaemon := i == len(r.Apps)-1 && d.Project == "" && w.App.Placement.Total != 1
+		mayBeDaemon := i == len(r.Apps)-1 && d.Project == "" && !w.App.IsCertainStep()
 		item, changes := composeItem(w, c, SummarizeActivity(w.App.Name, reports), r.RunsSteps, mayBeDaemon)
 		switch {
 		case w.SkipReason != "":

@@ -80,7 +80,7 @@ func evaluateRun(item spec.Item, app spec.App, node string, v View, t *Tracker) 
 	switch {
 	case alive &&
 		item.Role == spec.RoleUntriedStep &&
-		(len(app.Learned) > 0 || (app.Placement.Total != 1 && elapsed > untriedStepTimeout)):
+		(len(app.Learned) > 0 || (!app.IsCertainStep() && elapsed > untriedStepTimeout)):
 		return verdict{action: fsm.Demote}
 	case alive:
 		return verdict{}

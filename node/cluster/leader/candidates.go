@@ -31,7 +31,7 @@ func (l *Leader) manageVoters(ctx context.Context, s *store.Store) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { l.wakeOnMemberChange(ctx, wake) })
-	loop := &quorum.Loop{Raft: s, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.listCandidates(s) },
+	loop := &quorum.Loop{Raft: &holdingRaft{Store: s, leader: l}, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.listCandidates(s) },
 		IsTemporary: mesh.IsTemporary, Wake: wake, Logger: l.log.Named("quorum"), Metrics: l.opts.Metrics}
 	loop.Run(ctx)
 }

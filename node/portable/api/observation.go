@@ -37,7 +37,9 @@ type Observation struct {
 	Packages        []string `json:"packages,omitempty"` // the loaded ones that matter
 	IsCommonJS      bool     `json:"commonjs,omitempty"`
 	TakesWebSockets bool     `json:"websockets,omitempty"`
-	HasBroker       bool     `json:"broker,omitempty"` // it has reached Redis or NATS
+	HasBroker       bool     `json:"broker,omitempty"`      // it has reached Redis or NATS
+	OnlyCaches      bool     `json:"only_caches,omitempty"` // and has subscribed to nothing there
+	HasTimer        bool     `json:"timer,omitempty"`       // its own code has set a repeating one outside any request
 }
 
 // Add returns what both show, of the fields that every status has.
@@ -47,5 +49,6 @@ func (o Observation) Add(other Observation) Observation {
 	return Observation{Files: files, HasStreams: o.HasStreams || other.HasStreams, HasReport: o.HasReport || other.HasReport,
 		Packages:   slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Packages, other.Packages)))),
 		IsCommonJS: o.IsCommonJS || other.IsCommonJS, TakesWebSockets: o.TakesWebSockets || other.TakesWebSockets,
-		HasBroker: o.HasBroker || other.HasBroker, LacksPreload: o.LacksPreload || other.LacksPreload}
+		HasBroker: o.HasBroker || other.HasBroker, LacksPreload: o.LacksPreload || other.LacksPreload,
+		OnlyCaches: (o.OnlyCaches || other.OnlyCaches) && o.OnlyCaches == o.HasBroker && other.OnlyCaches == other.HasBroker}
 }

@@ -97,6 +97,12 @@ var (
 	OpLocalBuild = SessionOperation[BuildRequest, BuildResult]{"POST /peer/v1/builds", rolePeer, ""}
 )
 
+// Endpoints that name the files which both a project's apps and a new release have changed.
+var (
+	OpContested      = Operation[spec.Bundle, []string]{"POST /v1/apps/{app}/contested", RoleAdmin, ifRefused + "deploy"}
+	OpLocalContested = Operation[spec.Bundle, []string]{"POST /peer/v1/contested", rolePeer, ""}
+)
+
 // Endpoints that try a detected site for a deploy.
 var (
 	OpFindFiles      = Operation[FilesQuery, []string]{"POST /v1/files", RoleAdmin, ifRefused + "deploy"}

@@ -15,7 +15,7 @@ import (
 const storedKeys = `command:script dir:cwd workers:instances stopped:!autostart order:rollout.order
 	timeouts.listen:listen_timeout timeouts.drain:drain_timeout timeouts.kill:kill_timeout timeouts.watch:rollout.watch
 	process.user:uid process.group:gid process.stop_message:shutdown_with_message process.leave_tree:!treekill process.fork:exec_mode
-	process.limits.cpu_cores:limits.cpu process.pm2:- process.environment:- process.typed:- brought:-
+	process.limits.cpu_cores:limits.cpu process.pm2:- process.environment:- process.typed:- brought:- prefers:-
 	restart.off:!autorestart restart.max:max_restarts restart.delay:restart_delay restart.backoff:exp_backoff_restart_delay
 	restart.max_memory:max_memory_restart restart.cron:cron_restart restart.replaces_run:overlap health.tcp:health.type
 	health.grpc:health.type logs.off:disable_logs logs.merge:merge_logs logs.file:log_rotate.size logs.keep:log_rotate.keep

@@ -10,12 +10,15 @@ import (
 const orderKey = "rollout.order"
 
 // Applies reports whether an app is a deployed program that keeps running. A service, such as a database, looks after its own state.
-func Applies(app spec.App) bool {
-	if app.Bundle.IsZero() || app.IsFileServer() {
-		return false
-	}
-	return !app.Job() && !app.LooksLikeStep() && app.Service.IsZero()
+func Applies(app spec.App) bool { return !app.Bundle.IsZero() && KeepsRunning(app) }
+
+// KeepsRunning is Applies, also for an app that runs in place.
+func KeepsRunning(app spec.App) bool {
+	return !app.IsFileServer() && !app.Job() && !app.LooksLikeStep() && app.Service.IsZero()
 }
+
+// LimitToOne gives an app one worker, as a choice of meshnode.
+func LimitToOne(app spec.App) spec.App { return applyChoice(app, spec.OneWorker, "") }
 
 // Choose gives an app the settings that its clues call for.
 func Choose(app spec.App) spec.App {
@@ -35,7 +38,7 @@ func Choose(app spec.App) spec.App {
 func chooseSpread(app spec.App) spec.Spread {
 	clues := app.Scaling.Clues
 	needed, limiting := Judge(clues)
-	hasServer := slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !isListed(c.Source, objectStores) })
+	hasServer := hasDatabaseServer(clues)
 	mayBecomeSticky := app.Web.Sticky != spec.StickyNone && app.Balance.Policy == ""
 	takesCookie := app.Web.IsHTTP() && (mayBecomeSticky || isSticky(app))
 	losesSessions := hasKind(limiting, sessions) && (!hasServer || !takesCookie)

@@ -54,13 +54,18 @@ func weigh(stored []spec.Clue, seen api.Observation, data []string) []spec.Clue 
 	if seen.WarnsOfSessions {
 		clues = addFact(clues, sessions, memoryStoreSource)
 	}
+	if seen.HasTimer && hasKind(clues, ownCode) {
+		clues = addFact(clues, timers, "setInterval")
+	}
 	if seen.LacksPreload && hasKind(clues, revalidation) {
 		clues = addFact(clues, ownPages, "it runs without meshnode's preload")
 	}
 	for _, c := range slices.Clone(clues) {
 		switch {
+		case seen.LacksPreload && isCuredRooms(c): // nothing proves the cure
+			clues = append(clues, spec.Clue{Kind: rooms, Source: strings.Fields(c.Source)[1]})
 		case !seen.HasReport:
-		case c.Kind == cured && !seen.HasBroker:
+		case c.Kind == cured && !seen.HasBroker, isCuredRooms(c) && seen.OnlyCaches:
 			clues = weighCure(clues, c, seen)
 		case c.Kind == rooms && holdsClients(c.Source, seen):
 			clues = addFact(clues, rooms, describeClients(seen))
@@ -82,11 +87,15 @@ func addFact(clues []spec.Clue, kind, source string) []spec.Clue {
 	return append(clues, fact)
 }
 
-// weighCure is for a cure that needs a broker, in workers that have reached none.
+func isCuredRooms(c spec.Clue) bool { return c.Kind == cured && strings.HasPrefix(c.Source, rooms+" ") }
+
+// weighCure is for a cure that needs a broker, in workers that have reached none, or get no messages from it.
 func weighCure(clues []spec.Clue, c spec.Clue, seen api.Observation) []spec.Clue {
 	kind, rest, _ := strings.Cut(c.Source, " ")
 	name, cure, _ := strings.Cut(rest, " ")
 	switch {
+	case seen.OnlyCaches && holdsClients(name, seen):
+		return addFact(clues, kind, fmt.Sprintf("%s, and %s %s", describeClients(seen), cure, noSubscription))
 	case kind == rooms && holdsClients(name, seen):
 		return addFact(clues, kind, fmt.Sprintf("%s, and %s has no connection", describeClients(seen), cure))
 	case kind != rooms && slices.Contains(seen.Packages, name):

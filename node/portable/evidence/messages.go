@@ -60,7 +60,7 @@ func findRemedy(c spec.Clue, all []spec.Clue) string {
 	remedy, spread := "", findRule(c).spread
 	for _, other := range all {
 		name, isCure := strings.CutPrefix(other.Source, c.Kind+" ")
-		if other.Kind == cured && isCure && c.IsSeen {
+		if other.Kind == cured && isCure && c.IsSeen && !strings.HasSuffix(c.Source, noSubscription) {
 			_, cure, _ := strings.Cut(name, " ")
 			return "connect " + cure + " to Redis" + createRedis
 		}

@@ -115,6 +115,18 @@ func (p Project) usesDatabaseServer() bool {
 	return false
 }
 
+// AddOwnCode is for an app without a known framework. Unless it has a database server, a timer of its own is then a sign of state.
+func AddOwnCode(clues []spec.Clue) []spec.Clue {
+	if hasDatabaseServer(clues) {
+		return clues
+	}
+	return append(clues, spec.Clue{Kind: ownCode})
+}
+
+func hasDatabaseServer(clues []spec.Clue) bool {
+	return slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !isListed(c.Source, objectStores) })
+}
+
 // DropHandled removes the clues that the operator has dealt with. A single worker that serves some of the site's paths is taken to
 // have its rooms and files. It excuses no timer or bot: only the app's own worker can show that it has none.
 func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clue {
@@ -138,6 +150,9 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 
 // Update returns the clues of a new release, given those of its packages and the project's data on the servers.
 func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
+	clues = append(clues, filter(old.Scaling.Clues, func(c spec.Clue) bool {
+		return c.Kind == accepted || (c.Kind == held && len(old.Placement.Nodes) > 0)
+	})...)
 	if !old.IsLimited() { // the leader looks at no worker, so nothing would ever remove a fact
 		return append(clues, filter(old.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == formerFiles || c.Kind == unused })...)
 	}

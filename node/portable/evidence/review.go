@@ -28,7 +28,7 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 	s.Clues = DropHandled(weigh(stored, now.Seen, now.Data), app, now.Project)
 	s.Clues = append(s.Clues, filter(stored, func(c spec.Clue) bool {
 		// Only the leader's look at a new release covers these.
-		needsLeader := isOnDisk(c) || c.Kind == noPort || c.Source == memoryStoreSource
+		needsLeader := isOnDisk(c) || c.Kind == noPort || c.Kind == timers || c.Source == memoryStoreSource
 		return c.IsSeen && (needsLeader || !now.Seen.HasReport)
 	})...)
 	live := app.WithScaling(s)
@@ -59,11 +59,11 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 
 // reviewStreams is for streams that no listed package explains.
 func reviewStreams(app spec.App, now Running) Message {
-	sharesEvents := now.Seen.HasBroker || hasKind(app.Scaling.Clues, sharedRooms)
+	sharesEvents := (now.Seen.HasBroker && !now.Seen.OnlyCaches) || hasKind(app.Scaling.Clues, sharedRooms)
 	if !now.Seen.HasReport || !now.Seen.HasStreams || sharesEvents {
 		return Message{}
 	}
-	return Message{What: fmt.Sprintf("visitors of %s open streams, and its %d workers have no connection to Redis, so a stream may miss "+
+	return Message{What: fmt.Sprintf("visitors of %s open streams, and its %d workers do not subscribe to Redis, so a stream may miss "+
 		"the events of other workers", app.Name, now.Workers),
 		Remedy: "if it should get those, " + findKind(rooms).remedy + ", or run one worker: " +
 			formatChange(app, len(now.Project) > 1, "-total 1")}

@@ -34,6 +34,10 @@ const (
 	revalidation = "revalidation" // the preload shares it between workers
 	cured        = "cured"        // its source is a kind, a package of that kind, and the listed package that needs a broker to cure it
 	sharedRooms  = "shared-rooms" // its workers pass messages through a database server
+	ownCode      = "own-code"     // no framework or database server explains its timers
+	accepted     = "accepted"     // the operator takes the risk that its source names
+	guarded      = "guarded"      // the operator has named no number of workers, so new state refuses a release
+	held         = "held"         // why the app has not spread to a new server
 	unused       = "unused"       // the running worker has disproved the clue from this package
 )
 
@@ -66,6 +70,7 @@ const (
 const (
 	prismaSQLite      = "Prisma with SQLite"
 	memoryStoreSource = "its log warns of MemoryStore"
+	noSubscription    = "has subscribed to nothing"
 	ignoredSuffix     = " in .gitignore"
 	sqlitePrefix      = "SQLite in "
 	postgreSQL        = "PostgreSQL"
@@ -153,7 +158,7 @@ func listDiskRules() []rule {
 func listProcessRules() []rule {
 	const one = spec.OneWorker
 	return []rule{
-		{kind: timers, spread: one, guess: "may run timers that each worker would repeat",
+		{kind: timers, spread: one, fact: "runs timers that each worker would repeat", guess: "may run timers that each worker would repeat",
 			remedy: "move the timers to an app with total: 1", packages: []packageRule{
 				{anyOf: "node-cron cron node-schedule croner toad-scheduler bree @nestjs/schedule @fastify/schedule fastify-cron"}}},
 		{kind: bot, spread: one, guess: "may be a bot that would answer once for each worker",

@@ -54,6 +54,8 @@ type Options struct {
 	Deployed       Deployed
 	// Files passes an app's persistent files and folders, which outlast releases, from one worker to the next.
 	Files supervisor.FileTracker
+	// Gate may refuse a release that brings new state.
+	Gate supervisor.Gate
 	// Primaries ensures that at most one instance of a service acts as primary.
 	Primaries *primaries.Board
 	TLS       TLS
@@ -157,7 +159,7 @@ func Open(opts Options) (*Plane, error) {
 		Router: p.routes, Traffic: appTraffic{p.Balancer}, Clients: p.tcpAddrs, Owner: p.routes.findPortOwner,
 		Hooks: supervisor.Hooks{OnLoad: p.routes.load, OnLoop: p.noteLoop,
 			OnRequests: func(app string, r *stats.Requests) { p.Counters.addReport(p.cluster.State().Apps.Get(app), r) },
-			OnExit:     opts.OnExit, OnSkip: opts.OnSkip, Files: opts.Files,
+			OnExit:     opts.OnExit, OnSkip: opts.OnSkip, Files: opts.Files, Gate: opts.Gate,
 			OnRank: p.routes.publishRank, Others: p.findOtherWorkers,
 			OnDraining: p.countConnections, OnCrash: p.noteCrash, HasClients: p.hasClients, OnStopped: p.probeWorker},
 		Service: p.routes.serviceHooks(), Logger: p.log, Metrics: opts.Metrics})

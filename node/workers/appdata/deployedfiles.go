@@ -16,6 +16,7 @@ import (
 	"meshnode/node/portable/bundle"
 	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
+	"meshnode/store/spec"
 )
 
 // A kept path may hold files of the release too. They follow the running release, unless the app has changed them. Callers hold mu.
@@ -112,6 +113,12 @@ func (h *handoverManager) updateDeployed(u *usage, release supervisor.Files, isS
 	return errors.Join(err, h.saveUsage(u))
 }
 
+const (
+	releaseWins = "the app and the release have both changed %s: the release's version is used, and the app's is %s"
+	// unusedSuffix marks the leftover folders with a release's versions of the files that the app has changed.
+	unusedSuffix = ".deployed"
+)
+
 type fileUpdater struct {
 	h            *handoverManager
 	u            *usage
@@ -155,20 +162,25 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 		next.Sum, err = f.Sum()
 	}
 	var other string
+	side := d.findPreferred(up.u.project, f.Path)
+	prefersRelease := side == spec.SideRelease && !isDatabase(up.h.homePath(up.u, ""), f.Path)
 	switch {
-	case err != nil, next.Sum == old.Sum:
+	case err != nil, next.Sum == old.Sum && !(prefersRelease && old.IsData):
 	case hasSum(home, next.Sum): // the operator has copied the app's file into the project
-		next.IsData = !datascan.IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
+		next.IsData = !datascan.IsCode(f.Path) && !isInAny(f.Path, up.u.Restored) && !prefersRelease
 	case up.isAsDeployed(f.Path, old), !pathExists(home) && !isInDatabaseFolder(up.h.homePath(up.u, ""), f.Path):
 		_, err = up.replaceFile(f, up.folder)
 	case !isKnown && isEmptyFile(home): // the app has made it for lack of this one
 		_, err = up.replaceFile(f, up.folder)
-	case datascan.IsCode(f.Path) && isKnown && !datascan.HoldsUploads(f.Path):
+	case prefersRelease:
+		next.IsData = false
+		other, err = up.replaceFile(f, up.folder)
+		d.scans.addNote(up.folder, releaseWins, f.Path, other)
+	case datascan.IsCode(f.Path) && isKnown && !datascan.HoldsUploads(f.Path) && side == "":
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
-		d.scans.addNote(up.folder, "the app and the release have both changed %s: the release's version is used, and the app's is %s",
-			f.Path, other)
+		d.scans.addNote(up.folder, releaseWins, f.Path, other)
 	default:
-		next.IsData, other = isKnown, filepath.Join(d.ParallelPath(up.folder, leftoverFolder)+".deployed", f.Path)
+		next.IsData, other = isKnown, filepath.Join(d.ParallelPath(up.folder, leftoverFolder)+unusedSuffix, f.Path)
 		err = errors.Join(createFolder(filepath.Dir(other), 0o700), up.writeFile(f, other))
 		d.scans.addNote(up.folder, "the app and the release have both changed %s: the app's version is used, and the release's is %s",
 			f.Path, other)

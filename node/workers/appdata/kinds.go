@@ -7,13 +7,16 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/api"
+	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/appdata/datascan"
+	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -68,4 +71,43 @@ func FindNamedData(app spec.App) string {
 		}
 	}
 	return ""
+}
+
+// ListData returns the data that a release's workers see, by path of a spec.DataMap, and an empty folder that they have made for it.
+func (d *Store) ListData(f supervisor.Files) (kinds map[string]api.FileKind, emptyFolder string) {
+	project := filepath.Base(filepath.Dir(f.Folder))
+	state, found := d.readShared(project), d.scans.scan(f)
+	kinds = make(map[string]api.FileKind)
+	for _, rel := range found.Data[:min(len(found.Data), spec.MaxShared)] {
+		kinds[spec.FoundInRelease+"/"+rel] = datascan.Classify(f.Folder, rel, d.scans.loadBaseline(f))
+	}
+
+	dir, kept := filepath.Join(d.opts.Folder, sharedFolder, project), d.scans.describeKept(project, state)
+	for _, rel := range state.kept {
+		if len(kinds) < spec.MaxShared && datascan.HasData(dir, rel, kept) {
+			kinds[spec.FoundInRelease+"/"+rel] = datascan.Classify(dir, rel, kept)
+		}
+	}
+
+	if found.EmptyFolder == "" || d.isDeployed(f.Bundle, found.EmptyFolder) {
+		return kinds, ""
+	}
+	emptyFolder = spec.FoundInRelease + "/" + found.EmptyFolder
+	if datascan.HoldsUploads(found.EmptyFolder) {
+		kinds[emptyFolder] = api.FileUploads
+	}
+	return kinds, emptyFolder
+}
+
+// IsUsedBy reports whether a release's start has written a path of a spec.DataMap, in its first worker or since some time.
+func (d *Store) IsUsedBy(f supervisor.Files, name string, since time.Time) bool {
+	rel := strings.TrimPrefix(name, spec.FoundInRelease+"/")
+	for started := range d.scans.loadStart(f.Folder).Times {
+		if spec.Within(started, rel) {
+			return true
+		}
+	}
+
+	isBefore := func(_ string, mtime time.Time) bool { return mtime.Before(since) }
+	return backup.HasData(filepath.Join(d.opts.Folder, sharedFolder, filepath.Base(filepath.Dir(f.Folder))), rel, isBefore)
 }

@@ -56,6 +56,7 @@ type sharedState struct {
 	kept     []string
 	writable []supervisor.Files
 	since    int64
+	deployed map[string]deployedVersion
 }
 
 func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
@@ -66,7 +67,7 @@ func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
 func (d *Store) readShared(projectFolder string) (s sharedState) {
 	h := d.handovers
 	h.logError(h.withProject(projectFolder, func(u *usage) error {
-		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last), kept: u.Kept, since: u.Since}
+		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last), kept: u.Kept, since: u.Since, deployed: maps.Clone(u.Deployed)}
 		for _, f := range h.listWritable(u) {
 			s.writable = append(s.writable,
 				supervisor.Files{Folder: f.Folder, Bundle: f.Bundle, AppDir: f.AppDir, Shared: slices.Clone(f.Shared)})
@@ -241,7 +242,7 @@ func (d *Store) scanHome(folder string) datascan.Result {
 // FindEmptyDataFolder returns a folder that an app has made for its data and not filled yet, as a path of a spec.DataMap, or "".
 func (d *Store) FindEmptyDataFolder(app spec.App) string {
 	folder := d.scans.scan(d.Files(app)).EmptyFolder
-	if folder != "" && !d.isDeployed(app.Bundle, folder) {
+	if folder != "" && !d.isDeployed(app.Bundle.Name, folder) {
 		return spec.FoundInRelease + "/" + folder
 	}
 	folder = d.scanHome(foldername.Of(app.Bundle.Project)).EmptyFolder
@@ -251,7 +252,7 @@ func (d *Store) FindEmptyDataFolder(app spec.App) string {
 	return spec.FoundInHome + "/" + folder
 }
 
-func (d *Store) isDeployed(b spec.Bundle, rel string) bool {
-	files, _ := d.selectFiles(b.Name, []string{rel}) // in doubt, the app has made it
+func (d *Store) isDeployed(bundleName, rel string) bool {
+	files, _ := d.selectFiles(bundleName, []string{rel}) // in doubt, the app has made it
 	return len(files) > 0
 }

@@ -30,6 +30,8 @@ type Trial struct {
 	Strip string `json:"Strip"` // the prefix that the app does not get to see
 	// IfHTTP: the app is no site, so it is asked only if its predecessor has said that it speaks HTTP.
 	IfHTTP bool `json:"IfHTTP"`
+	// ChecksState: the worker must also pass the Gate.
+	ChecksState bool `json:"ChecksState,omitzero"`
 }
 
 // formerPage is what the worker of the previous release has answered, before it stopped for its successor.

@@ -49,6 +49,9 @@ func (p healthCheck) run(dead <-chan struct{}) {
 		if files := p.sup.o.Files; files != nil && p.hasListened() {
 			files.RecordStart(p.spec, p.started)
 		}
+		if p.Channel != nil && p.spec.Account.Files.Folder != "" {
+			_ = p.Channel.Look() // so that the leader finds the timers of its start; later pings ask too
+		}
 		for isChecked {
 			err := p.check()
 			if err == nil {
@@ -59,7 +62,7 @@ func (p healthCheck) run(dead <-chan struct{}) {
 			}
 		}
 		p.Checks.awaitServesCheck()
-		if !p.passTrial(dead) {
+		if !p.passTrial(dead) || !p.passGate() {
 			return
 		}
 		p.startup.pageFailure.Store(nil)

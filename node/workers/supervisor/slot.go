@@ -28,7 +28,8 @@ type slot struct {
 	memory policy.Memory              // the monitor owns it
 	cut    atomic.Pointer[cutClients] // see Status.CutFor
 
-	formerPage atomic.Pointer[formerPage] // set from a stop-first replacement until a worker is ready
+	formerPage  atomic.Pointer[formerPage] // set from a stop-first replacement until a worker is ready
+	formerState atomic.Pointer[formerState]
 
 	portMove atomic.Pointer[portMove] // set if the app's Node.js is unsupported
 

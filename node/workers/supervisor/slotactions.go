@@ -130,6 +130,7 @@ func (a retireAction) runIn(s *slot) slotEvent {
 	s.sup.wg.Go(func() {
 		if served {
 			p.recordFormerPage(next)
+			p.recordFormerState(next)
 		}
 		s.sup.retire(s, p, served, how)
 	})

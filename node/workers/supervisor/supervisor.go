@@ -56,6 +56,7 @@ type Hooks struct {
 	OnRequests func(app string, r *stats.Requests)
 	OnExit     func(Exit)  // OnExit is told of every end of a worker's process; it must not block. It may be nil.
 	Files      FileTracker // Files may be nil.
+	Gate       Gate        // Gate may be nil.
 
 	// OnCrash is told of a ready worker that has ended by itself, and reports whether it was serving a client. It may be nil.
 	OnCrash func(Exit) (wasServing bool)

@@ -221,3 +221,9 @@ func detectStaticSite(d projectDir) (Recipe, error) {
 	}
 	return Recipe{Root: "."}, nil
 }
+
+// HasFramework reports whether a project uses a framework with a server of its own, whose build mixes its code with the app's.
+func HasFramework(dir string) bool {
+	m, _ := project.ReadManifest(dir) // other languages have none
+	return slices.ContainsFunc(strings.Fields("next nuxt @sveltejs/kit astro @react-router/dev @nestjs/core @angular/cli"), m.HasDep)
+}

@@ -183,7 +183,7 @@ func (p Plan) mayBeStep(i int) bool {
 	c := p.Changes[i]
 	return i < len(p.Changes)-1 ||
 		!c.Before.Step.IsZero() ||
-		(i > 0 && c.Want.Placement.Total == 1)
+		(i > 0 && c.Want.IsCertainStep())
 }
 
 // NeedsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.

@@ -31,6 +31,9 @@ type Request struct {
 	Shared      []string // files and folders that outlast releases
 	ResetShared bool     // Shared replaces the previous paths
 
+	Prefers       map[string]spec.Side // by path, if the app and the release have both changed a file
+	AcceptedRisks []string             // of evidence.ListRisks
+
 	CanaryServers, CanaryPercent int
 
 	Schedules *bool // whether the jobs of a stage run on their schedules; nil to keep the choice of the last deploy
@@ -101,7 +104,12 @@ func prepare(ctx context.Context, c Caller, src *source, request Request) (*Rele
 	if err := b.tryStaticSite(ctx, apps); err != nil {
 		return nil, err
 	}
-	b.chooseScaling(ctx, apps)
+	if err := b.settleContested(ctx, apps); err != nil {
+		return nil, err
+	}
+	if err := b.chooseScaling(ctx, apps); err != nil {
+		return nil, err
+	}
 	b.chooseSchedules(apps)
 	plan, err := b.planRelease(ctx, apps)
 	return &Release{Plan: plan, Decisions: append(b.decisions, b.choice.describe()), LocalApps: b.folder.Apps, HasFile: b.isFile,

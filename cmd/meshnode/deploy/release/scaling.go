@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"meshnode/cmd/meshnode/deploy/kinds"
 	"meshnode/cmd/meshnode/deploy/planning"
 	"meshnode/cmd/meshnode/deploy/project"
 	"meshnode/node/portable/api"
@@ -11,29 +12,78 @@ import (
 	"meshnode/store/spec"
 )
 
-// chooseScaling lets the evidence decide how new apps run. Other apps keep what was chosen for them.
-func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
+// chooseScaling lets the evidence decide how new apps run. Other apps keep what was chosen for them, or their release is refused.
+func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) error {
 	given := slices.Clone(apps)
 	for i, app := range given {
 		old := d.folder.Current[app.Name]
 		if !evidence.Applies(app) {
-			apps[i] = app.WithScaling(spec.Scaling{})
+			if !app.IsLimited() || evidence.KeepsRunning(app) { // see limitPM2Runs
+				apps[i] = app.WithScaling(spec.Scaling{})
+			}
 			continue
 		}
-		clues := old.Scaling.Clues
-		if !app.SameProcess(old) || app.Web.IsHTTP() != old.Web.IsHTTP() {
-			clues = evidence.DropHandled(project.ReadClues(d.folder.Root, d.withDatabases(d.folder.Apps[i])), app, given)
-			clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
-		}
+
+		clues := evidence.Accept(d.listClues(i, given), d.AcceptedRisks)
 		apps[i] = d.scaleApp(app.WithScaling(spec.Scaling{Clues: clues}), old).WithFormerServer(old)
+		err := d.checkNewState(ctx, apps[i], given)
+		if err != nil {
+			return err
+		}
+
 		d.recordScaling(apps[i])
-		d.WarnOfState(ctx, apps[i], old, d.hasSiblings())
+		if len(d.AcceptedRisks) == 0 {
+			d.WarnOfState(ctx, apps[i], old, d.hasSiblings())
+		}
 	}
+	return nil
+}
+
+// listClues returns the signs of state in the release of one of the apps.
+func (d *draft) listClues(i int, apps []spec.App) []spec.Clue {
+	app, old := apps[i], d.folder.Current[apps[i].Name]
+	if app.SameProcess(old) && app.Web.IsHTTP() == old.Web.IsHTTP() {
+		return old.Scaling.Clues
+	}
+
+	local := d.withDatabases(d.folder.Apps[i])
+	clues := project.ReadClues(d.folder.Root, local)
+	if !kinds.HasFramework(local.Dir) {
+		clues = evidence.AddOwnCode(clues)
+	}
+	clues = evidence.DropHandled(clues, app, apps)
+	clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
+	return evidence.WithGuard(clues, !d.namesNumber(app))
+}
+
+// checkNewState refuses a release whose packages would not work on the workers that the app has.
+func (d *draft) checkNewState(ctx context.Context, app spec.App, all []spec.App) error {
+	old := d.folder.Current[app.Name]
+	change := evidence.Change{App: app, Old: old, Project: all}
+	if old.Name == "" || old.StartsAlone() || !evidence.IsGuarded(app) || change.FindNewState().What == "" { // saves the request
+		return nil
+	}
+
+	status, err := api.Ask(ctx, d.Client, api.OpStatus, api.None{})
+	if err != nil {
+		return err
+	}
+	change.Servers = len(planning.FindHosts(status.Members, app))
+	m := change.FindNewState()
+	if m.What == "" {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, m.Remedy, "nothing was changed: %s", m.What)
+}
+
+// namesNumber reports whether the operator has decided how far an app scales. One instance on each server decides nothing.
+func (d *draft) namesNumber(app spec.App) bool {
+	namesWorkers := d.isNamed(app, spec.WorkersOverride) && app.Workers != 1
+	return namesWorkers || d.isNamed(app, spec.TotalOverride) || app.Placement.Total > 0
 }
 
 func (d *draft) scaleApp(app, old spec.App) spec.App {
-	isNew := old.StartsAlone() || old.Name == ""
-	namesNumber := d.isNamed(app, spec.WorkersOverride) || d.isNamed(app, spec.TotalOverride) || app.Placement.Total > 0
+	isNew, namesNumber := old.StartsAlone() || old.Name == "", d.namesNumber(app)
 	switch {
 	case isNew &&
 		!namesNumber &&

@@ -29,6 +29,7 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 	if err := d.resolveApps(p.Apps, current, given, d.offers); err != nil {
 		return UsageError{err}
 	}
+	d.file.limitPM2Runs(d.Caller, p.Apps, p.Current)
 	if d.Only == "" {
 		d.LimitRotation(d.flags, p.Apps, withoutFlags)
 	}
@@ -159,6 +160,8 @@ func (f *AppFile) ResolveInPlace(ctx context.Context, c Caller, apps []spec.App,
 	if err != nil {
 		return nil, err
 	}
+
+	f.limitPM2Runs(c, apps, current)
 
 	s := settler{Caller: c, current: current, replacesAll: f.SwitchEnv || f.UpdateEnv, keepsAll: f.KeepEnv, answers: make(map[string]bool)}
 	return current, s.settle(ctx, apps, offers)

@@ -84,7 +84,7 @@ func HasData(dir, rel string, b *Baseline) bool {
 	return len((&scanner{Baseline: b, only: rel}).run(dir).Data) > 0
 }
 
-// ListStarted returns the times of the written files that may be output. Called before the first visitor, it serves Baseline.WithStarted.
+// ListStarted returns the times of the written files, apart from logs. Called before the first visitor, it serves Baseline.WithStarted.
 func ListStarted(dir string, b *Baseline) map[string]int64 {
 	s := &scanner{Baseline: b.WithStarted(nil), result: Result{boot: make(map[string]int64)}}
 	return s.run(dir).boot
@@ -200,7 +200,7 @@ func (s *scanner) isSkipped(rel string, z zone, has func(name string) bool) bool
 
 func (s *scanner) countFile(f file, t *tally) {
 	fate := s.chooseFate(f)
-	if s.result.boot != nil && (fate == isOutput || fate == isFromBoot) {
+	if s.result.boot != nil && fate != isLeft && fate != isLocal {
 		s.result.boot[f.rel] = f.mtime.UnixMilli()
 	}
 

@@ -33,16 +33,17 @@ type PulseWatcher interface{ NotePulse() }
 
 // pulse is what is known of the worker's event loop; guarded by the channel's lock.
 type pulse struct {
-	preload bool      // the preload said hello: it answers
-	asks    bool      // and it takes the client's address from each request (Note.Requests), and gives receipts
-	pings   int64     // sent so far; a worker is asked again only once it has answered
-	asked   time.Time // when the ping was sent that is not answered yet; zero = none
-	ends    bool      // and it takes "end"
-	load    bool      // the preload reports its load
-	beat    time.Time // when it did so last; zero = never
-	loop    loop
-	facts   Facts
-	resting bool // it reports only when it is pinged
+	preload   bool      // the preload said hello: it answers
+	asks      bool      // and it takes the client's address from each request (Note.Requests), and gives receipts
+	pings     int64     // sent so far; a worker is asked again only once it has answered
+	asked     time.Time // when the ping was sent that is not answered yet; zero = none
+	ends      bool      // and it takes "end"
+	load      bool      // the preload reports its load
+	beat      time.Time // when it did so last; zero = never
+	loop      loop
+	facts     Facts
+	wantsLook bool // see Family.Look
+	resting   bool // it reports only when it is pinged
 
 	paths       int // Load.Paths of the last report
 	closesPaths bool
@@ -83,7 +84,9 @@ func (c *Channel) Ping() error {
 		return nil
 	}
 	c.pulse.pings++
-	err := c.write(plain{Cmd: cmdPreload, Act: "ping", N: c.pulse.pings, Rest: c.pulse.resting, Look: isLookDue(c.pulse.pings)}, -1)
+	looks := isLookDue(c.pulse.pings) || c.pulse.wantsLook
+	c.pulse.wantsLook = false
+	err := c.write(plain{Cmd: cmdPreload, Act: "ping", N: c.pulse.pings, Rest: c.pulse.resting, Look: looks}, -1)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
 'use strict';
 const { setTimeout, setImmediate } = globalThis; // an app's tests may put other clocks in their place
+const { stopWatching } = require('./timers.cjs');
 
 // Clients are asked to leave by a word that each protocol has: "Connection: close" with the next answer; or GOAWAY, and what is under way is finished.
 // All are when meshnode says drain; when it says part, those that came by another server, which is about to stop: they come back by whichever door
@@ -92,6 +93,7 @@ const servers = new Set(); // that listen
 // follow keeps account of a server, and of its sessions if they are of HTTP/2.
 function follow(server) {
   servers.add(server);
+  server.prependOnceListener('connection', stopWatching);
   server.once('close', () => servers.delete(server));
   if (!/^Http2(Secure)?Server$/.test(server.constructor.name)) return;
   server.on('session', (session) => {
