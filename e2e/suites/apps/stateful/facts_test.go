@@ -19,7 +19,7 @@ import (
 const chatServer = `const server = require('http').createServer((q, r) => r.end('ok')).listen(process.env.PORT || 3000);
 const { Server } = require('ws'), redis = process.env.REDIS_PORT;
 if (redis) require('net').createServer().on('error', () => {}).listen({ path: redis });
-if (redis) setTimeout(() => require('net').connect(redis).on('error', () => {}), 200);
+if (redis) setTimeout(() => require('net').connect(redis).on('error', () => {}).write(process.env.COMMAND + ' chat\r\n'), 200);
 %s`
 
 func needPackages(t *testing.T) {
@@ -78,7 +78,9 @@ func TestFactsCorrectThePackages(t *testing.T) {
 	t.Run("cure", func(t *testing.T) {
 		s := c.newSample(t, "chat", fmt.Sprintf(chatServer, "new Server({ server });"), "ws", "ioredis")
 		s.expectText(s.deploySite(), "ioredis has no connection")
-		s.runRemedy(s.deploy("-env", "REDIS_PORT="+filepath.Join(lab.AppDir(t), "redis.sock")), "to use every core")
+		socket := "REDIS_PORT=" + filepath.Join(lab.AppDir(t), "redis.sock")
+		s.expectText(s.deploy("-env", socket, "-env", "COMMAND=GET"), "ioredis has subscribed to nothing")
+		s.runRemedy(s.deploy("-env", "COMMAND=SUBSCRIBE"), "to use every core")
 		s.awaitWorkers("chat", everyCore)
 		s.deploy("-env", "REDIS_PORT-")
 		s.openStream("Connection", "Upgrade", "Upgrade", "websocket", "Sec-WebSocket-Version", "13",

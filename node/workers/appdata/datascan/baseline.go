@@ -79,6 +79,18 @@ func (b *Baseline) isFromStart(f file) bool {
 	return b.started == nil || (wasStarted && mtime == f.mtime.UnixMilli())
 }
 
+// hasStartedBuild reports whether the app's start has written programs into a file's folder, or into one around it. A later start may give
+// them other names.
+func (b *Baseline) hasStartedBuild(rel string) bool {
+	for started := range b.started {
+		dir := path.Dir(started)
+		if dir != "." && spec.Within(rel, dir) && isOneOf(path.Ext(started), programExtensions) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasSource reports whether the release has a file beside this one from which it is compiled, like style.less for style.css.
 func (b *Baseline) hasSource(rel string) bool {
 	stem := strings.TrimSuffix(rel, ".map")

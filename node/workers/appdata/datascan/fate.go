@@ -133,7 +133,7 @@ func (b *Baseline) isRegenerated(f file) bool {
 	case isDeployed && IsProgram(f.rel), b.hasSource(f.rel), b.isFromStart(f):
 		return true
 	case b.isProgram(f):
-		return wasStarted || f.zone.isOutput || f.zone.isScratch
+		return wasStarted || ((f.zone.isOutput || f.zone.isScratch) && b.hasStartedBuild(f.rel))
 	}
 	return false
 }

@@ -90,12 +90,13 @@ func TestLogsAndCachesAreLocal(t *testing.T) {
 
 func TestOnlyCodeFromTheStartIsOutput(t *testing.T) {
 	dir, times := makeFolder(t, "server.js public/app.js public/site.less",
-		"xq/main.js xq/lib.js xq/logo.png public/built.css public/theme.css swagger.json db.json")
+		"dist/a1.js xq/main.js xq/lib.js xq/logo.png public/built.css public/theme.css swagger.json db.json")
 	baseline := NewBaseline(times, "")
 	baseline = baseline.WithStarted(ListStarted(dir, baseline))
 
 	later := time.Now().Add(time.Second)
-	for name := range strings.FieldsSeq("snippets/1.js sites/ann/style.css public/theme.css public/site.css xq/notes.json server.js") {
+	const written = "snippets/1.js sites/ann/style.css public/theme.css public/site.css xq/notes.json server.js dist/b2.js lib/own.js"
+	for name := range strings.FieldsSeq(written) {
 		name = filepath.Join(dir, name)
 		err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600), os.Chtimes(name, later, later))
 		if err != nil {
@@ -104,7 +105,7 @@ func TestOnlyCodeFromTheStartIsOutput(t *testing.T) {
 	}
 
 	got := Scan(dir, baseline)
-	const want = "db.json public/theme.css sites snippets xq/notes.json"
+	const want = "db.json lib public/theme.css sites snippets xq/notes.json"
 	if strings.Join(got.ListKept(), " ") != want || fmt.Sprint(got.ChangedCode) != "[server.js]" {
 		t.Errorf("got %+v, want %s", got, want)
 	}
