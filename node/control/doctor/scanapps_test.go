@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"meshnode/mesh"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
@@ -38,7 +40,7 @@ func doctorOf(t *testing.T, apps ...spec.App) *Doctor {
 	}
 	view := &cluster.View{Node: "a", Store: st}
 	view.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Zone: "eu"}, "b": {Name: "b", Status: mesh.Alive}})
-	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: &delivery.Delivery{Data: new(appdata.Store)},
+	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: &delivery.Delivery{Data: appdata.NewStore(appdata.Options{Logger: hclog.NewNullLogger()})},
 		ResolveApp: func(app spec.App) (spec.App, bool) { return app, app.Name != "coming" },
 		AssignedCount: func(app spec.App) int {
 			if app.Name == "elsewhere" {

@@ -14,25 +14,31 @@ import (
 	"meshnode/store/spec"
 )
 
+// Accounts gives each project's files to the user that its apps run as.
+type Accounts struct {
+	*Layout
+	chownLocks sync.Map // *sync.Mutex by project
+}
+
 // Isolation returns the manager of per-project system users, which may be nil.
-func (d *Store) Isolation() *isolation.Manager { return d.opts.Isolation }
+func (acc *Accounts) Isolation() *isolation.Manager { return acc.opts.Isolation }
 
 // Isolates reports whether an app's project has a user of its own here.
-func (d *Store) Isolates(app spec.App) bool {
+func (acc *Accounts) Isolates(app spec.App) bool {
 	hasOwnUser := app.Protection.HasOwnUser || app.IsPreview()
-	return d.opts.Isolation.IsOn() || (hasOwnUser && d.opts.Isolation.CanIsolateSingly())
+	return acc.opts.Isolation.IsOn() || (hasOwnUser && acc.opts.Isolation.CanIsolateSingly())
 }
 
 // errPreviewUser refuses to run a preview as the node's user, because whoever may deploy one would control the cluster.
 var errPreviewUser = errors.New("a preview needs a user of its own, which this server does not make; run there: meshnode isolate")
 
 // IsolatesAll reports whether no app runs here as the node's user without having asked for that.
-func (d *Store) IsolatesAll() bool {
-	if !d.opts.Isolation.CanIsolateSingly() {
-		return d.opts.Isolation.IsOn()
+func (acc *Accounts) IsolatesAll() bool {
+	if !acc.opts.Isolation.CanIsolateSingly() {
+		return acc.opts.Isolation.IsOn()
 	}
-	for app := range d.opts.Config().Apps.Pointers() {
-		if !d.Isolates(*app) && app.RunsAsNode() {
+	for app := range acc.opts.Config().Apps.Pointers() {
+		if !acc.Isolates(*app) && app.RunsAsNode() {
 			return false
 		}
 	}
@@ -41,9 +47,9 @@ func (d *Store) IsolatesAll() bool {
 
 // AccountOf returns an app's system user, which may not exist yet, and the location of its files. It fixes until a restart whether all
 // projects get users of their own. An app with a zero Bundle was not deployed and runs in place.
-func (d *Store) AccountOf(app spec.App) supervisor.Account {
-	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app), IsPreview: app.IsPreview()}
-	isIsolated := d.opts.Isolation.Decide() || d.Isolates(app)
+func (acc *Accounts) AccountOf(app spec.App) supervisor.Account {
+	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: acc.Files(app), IsPreview: app.IsPreview()}
+	isIsolated := acc.opts.Isolation.Decide() || acc.Isolates(app)
 	isInPlaceWithUser := app.Bundle.IsZero() && a.User != ""
 	if !isIsolated || app.Process.ManagesCluster || isInPlaceWithUser {
 		return a
@@ -54,21 +60,21 @@ func (d *Store) AccountOf(app spec.App) supervisor.Account {
 	} else if !app.Bundle.IsZero() {
 		name = isolation.ProjectUser(foldername.Of(app.Bundle.Project))
 	}
-	a.Project = supervisor.ProjectUser{Name: name, Home: d.opts.Isolation.Home(name), Temp: d.opts.Isolation.TempDir(name)}
+	a.Project = supervisor.ProjectUser{Name: name, Home: acc.opts.Isolation.Home(name), Temp: acc.opts.Isolation.TempDir(name)}
 	return a
 }
 
 // PrepareRights creates an app's user if necessary and returns its credentials; nil means the node's own.
-func (d *Store) PrepareRights(app spec.App) (*rights.User, error) {
-	a := d.AccountOf(app)
+func (acc *Accounts) PrepareRights(app spec.App) (*rights.User, error) {
+	a := acc.AccountOf(app)
 	var err error
 	switch {
-	case app.IsPreview() && !d.Isolates(app):
+	case app.IsPreview() && !acc.Isolates(app):
 		return nil, errPreviewUser
-	case !app.Bundle.IsZero() && d.Isolates(app):
-		_, err = d.prepareProject(foldername.Of(app.Bundle.Project))
+	case !app.Bundle.IsZero() && acc.Isolates(app):
+		_, err = acc.prepareProject(foldername.Of(app.Bundle.Project))
 	case a.Project.Name != "":
-		_, err = d.opts.Isolation.PrepareUser(a.Project.Name)
+		_, err = acc.opts.Isolation.PrepareUser(a.Project.Name)
 	}
 	if err != nil {
 		return nil, err
@@ -77,8 +83,8 @@ func (d *Store) PrepareRights(app spec.App) (*rights.User, error) {
 }
 
 // prepareOwner is like PrepareRights, but returns the IDs for new files; -1 means the node's own.
-func (d *Store) prepareOwner(app spec.App) (owner, group int, err error) {
-	user, err := d.PrepareRights(app)
+func (acc *Accounts) prepareOwner(app spec.App) (owner, group int, err error) {
+	user, err := acc.PrepareRights(app)
 	if user == nil || err != nil {
 		return -1, -1, err
 	}
@@ -86,63 +92,63 @@ func (d *Store) prepareOwner(app spec.App) (owner, group int, err error) {
 }
 
 // prepareProject creates a project's user and restricts the project's folders to that user's group.
-func (d *Store) prepareProject(folder string) (isolation.User, error) {
-	u, err := d.opts.Isolation.PrepareUser(isolation.ProjectUser(folder))
+func (acc *Accounts) prepareProject(folder string) (isolation.User, error) {
+	u, err := acc.opts.Isolation.PrepareUser(isolation.ProjectUser(folder))
 	if err != nil {
 		return u, err
 	}
-	d.logChownError(isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, sharedFolder, folder), u.GID, 0o770))
-	return u, isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, ReleasesFolder, folder), u.GID, 0o750)
+	acc.logChownError(isolation.MakeGroupFolder(filepath.Join(acc.opts.Folder, sharedFolder, folder), u.GID, 0o770))
+	return u, isolation.MakeGroupFolder(filepath.Join(acc.opts.Folder, ReleasesFolder, folder), u.GID, 0o750)
 }
 
 // PrepareAccount creates the user of a process that is about to start, and makes it the owner of the release and shared files.
-func (d *Store) PrepareAccount(a supervisor.Account) error {
+func (acc *Accounts) PrepareAccount(a supervisor.Account) error {
 	if a.Project.Name == "" && a.IsPreview {
 		return errPreviewUser
 	}
 	if a.Project.Name == "" {
-		return d.reopenProject(a)
+		return acc.reopenProject(a)
 	}
 	if a.Files.Folder == "" {
-		_, err := d.opts.Isolation.PrepareUser(a.Project.Name)
+		_, err := acc.opts.Isolation.PrepareUser(a.Project.Name)
 		return err
 	}
 	folder := filepath.Base(filepath.Dir(a.Files.Folder))
-	u, err := d.prepareProject(folder)
+	u, err := acc.prepareProject(folder)
 	if err != nil || a.User != "" {
 		return err
 	}
-	lock, _ := d.chownLocks.LoadOrStore(folder, new(sync.Mutex))
+	lock, _ := acc.chownLocks.LoadOrStore(folder, new(sync.Mutex))
 	lock.(*sync.Mutex).Lock()
 	defer lock.(*sync.Mutex).Unlock()
-	d.logChownError(d.planChown(folder, u, a.Files.Shared).run())
+	acc.logChownError(acc.planChown(folder, u, a.Files.Shared).run())
 	return isolation.ChownFolder(a.Files.Folder, u)
 }
 
 // logChownError only warns, so that the app still starts: a network disk may deny root and yet allow the app's user.
-func (d *Store) logChownError(err error) {
+func (acc *Accounts) logChownError(err error) {
 	if err != nil {
-		d.log.Warn("shared files keep their owner, so their project may be unable to write them", "err", err)
+		acc.log.Warn("shared files keep their owner, so their project may be unable to write them", "err", err)
 	}
 }
 
 // mapRestoredOwner assigns restored files to the project's user, unless an app is, or may later be, configured to run as the saved owner.
-func (d *Store) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
-	if !d.opts.Isolation.Decide() {
+func (acc *Accounts) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
+	if !acc.opts.Isolation.Decide() {
 		return saved, nil
 	}
-	u, err := d.prepareProject(folder)
+	u, err := acc.prepareProject(folder)
 	_, _, lookupErr := supervisor.LookupOwner(supervisor.Account{User: saved.Name})
 	isOrdinaryUser := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name)
-	mayBeConfigured := isOrdinaryUser && !d.hasProject(folder) // no apps yet
-	if mayBeConfigured || slices.Contains(d.listConfiguredUIDs(folder), uint32(saved.UID)) {
+	mayBeConfigured := isOrdinaryUser && !acc.hasProject(folder) // no apps yet
+	if mayBeConfigured || slices.Contains(acc.listConfiguredUIDs(folder), uint32(saved.UID)) {
 		return saved, err
 	}
 	return backup.Owner{UID: u.UID, GID: u.GID}, err
 }
 
-func (d *Store) hasProject(folder string) bool {
-	for _, app := range d.ListDeployed(d.opts.Config()) {
+func (acc *Accounts) hasProject(folder string) bool {
+	for _, app := range acc.ListDeployed(acc.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder {
 			return true
 		}
@@ -150,8 +156,8 @@ func (d *Store) hasProject(folder string) bool {
 	return false
 }
 
-func (d *Store) listConfiguredUIDs(folder string) (ids []uint32) {
-	for _, app := range d.ListDeployed(d.opts.Config()) {
+func (acc *Accounts) listConfiguredUIDs(folder string) (ids []uint32) {
+	for _, app := range acc.ListDeployed(acc.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder && app.Process.User != "" {
 			if uid, _, _ := supervisor.LookupOwner(supervisor.Account{User: app.Process.User}); uid > 0 {
 				ids = append(ids, uint32(uid))
@@ -161,9 +167,9 @@ func (d *Store) listConfiguredUIDs(folder string) (ids []uint32) {
 	return ids
 }
 
-func (d *Store) hasSeveralUsers(folder string) bool {
+func (acc *Accounts) hasSeveralUsers(folder string) bool {
 	users := make(map[string]bool)
-	for _, app := range d.ListDeployed(d.opts.Config()) {
+	for _, app := range acc.ListDeployed(acc.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder && !app.Process.ManagesCluster {
 			users[app.Process.User] = true
 		}
@@ -172,36 +178,43 @@ func (d *Store) hasSeveralUsers(folder string) bool {
 }
 
 // isolatesProject is true for a project without apps too, since it will get its own user.
-func (d *Store) isolatesProject(folder string) bool {
-	if !d.opts.Isolation.CanIsolateSingly() {
-		return d.opts.Isolation.IsOn()
+func (acc *Accounts) isolatesProject(folder string) bool {
+	if !acc.opts.Isolation.CanIsolateSingly() {
+		return acc.opts.Isolation.IsOn()
 	}
-	for _, app := range d.ListDeployed(d.opts.Config()) {
-		if foldername.Of(app.Bundle.Project) == folder && d.Isolates(app) {
+	for _, app := range acc.ListDeployed(acc.opts.Config()) {
+		if foldername.Of(app.Bundle.Project) == folder && acc.Isolates(app) {
 			return true
 		}
 	}
-	return !d.hasProject(folder)
+	return !acc.hasProject(folder)
 }
 
 // WithBuildUser returns an app that is not deployed yet with the user that its project has, or gets as a new one.
-func (d *Store) WithBuildUser(app spec.App) spec.App {
-	app.Protection = spec.Protection{HasOwnUser: d.isolatesProject(foldername.Of(app.Bundle.Project))}
+func (acc *Accounts) WithBuildUser(app spec.App) spec.App {
+	app.Protection = spec.Protection{HasOwnUser: acc.isolatesProject(foldername.Of(app.Bundle.Project))}
 	return app
 }
 
 // userHome returns the home folder of a project's user, or "" if projects share the node's.
-func (d *Store) userHome(folder string) string {
-	if !d.isolatesProject(folder) {
+func (acc *Accounts) userHome(folder string) string {
+	if !acc.isolatesProject(folder) {
 		return ""
 	}
-	return d.opts.Isolation.Home(isolation.ProjectUser(folder))
+	return acc.opts.Isolation.Home(isolation.ProjectUser(folder))
 }
 
-func (d *Store) prepareUserHome(folder string) (string, error) {
-	if !d.opts.Isolation.Decide() && !d.isolatesProject(folder) {
+func (acc *Accounts) prepareUserHome(folder string) (string, error) {
+	if !acc.opts.Isolation.Decide() && !acc.isolatesProject(folder) {
 		return "", errors.New("the project has no home folder of its own on this server; first run: meshnode isolate")
 	}
-	_, err := d.prepareProject(folder)
-	return d.userHome(folder), err
+	_, err := acc.prepareProject(folder)
+	return acc.userHome(folder), err
+}
+
+// isOtherUsers reports whether an app with another user than the folder's has data at the same path.
+func (acc *Accounts) isOtherUsers(f supervisor.Files, name string) bool {
+	project := filepath.Base(filepath.Dir(f.Folder))
+	home := filepath.Join(acc.opts.Folder, sharedFolder, project, name)
+	return pathExists(home) && !haveSameOwner(f.Folder, home) && acc.hasSeveralUsers(project)
 }

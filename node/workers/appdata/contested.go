@@ -15,34 +15,34 @@ import (
 // A file is contested if the app has changed it, and a new release changes it too.
 
 // ListWritten returns the paths of a project's releases at which this server has undeclared files that an app has written.
-func (d *Store) ListWritten(project string) (paths []string) {
-	state := d.readShared(foldername.Of(project))
+func (inv *Inventory) ListWritten(project string) (paths []string) {
+	state := inv.readShared(foldername.Of(project))
 	paths = slices.Clone(state.kept)
 	for _, f := range state.writable {
-		paths = append(paths, d.scans.scan(f).ListKept()...)
+		paths = append(paths, inv.scans.scan(f).ListKept()...)
 	}
 	return slices.DeleteFunc(paths, func(name string) bool { return isDeclared(state.last, name) })
 }
 
 // FindContested returns the files that a release would contest among these paths. A database or a program is none, as its fate is fixed.
-func (d *Store) FindContested(next spec.Bundle, paths []string) (contested []string, _ error) {
-	files, err := d.selectFiles(next.Name, paths)
+func (inv *Inventory) FindContested(next spec.Bundle, paths []string) (contested []string, _ error) {
+	files, err := inv.selectFiles(next.Name, paths)
 	if err != nil {
 		return nil, err
 	}
 
 	project := foldername.Of(next.Project)
-	state := d.readShared(project)
-	bases := d.listBases(state, paths)
+	state := inv.readShared(project)
+	bases := inv.listBases(state, paths)
 	for _, f := range files {
 		isFixed := datascan.IsProgram(f.Path) || datascan.TrimJournal(f.Path) != f.Path || isInAny(f.Path, next.SharedPaths)
-		root := d.findWritten(project, state, f.Path)
+		root := inv.findWritten(project, state, f.Path)
 		if !f.Mode.IsRegular() || isFixed || root == "" || isDatabase(root, f.Path) {
 			continue
 		}
 
 		base, isKnown := bases[f.Path]
-		isHidden := d.wasHidden(project, f.Path, state)
+		isHidden := inv.wasHidden(project, f.Path, state)
 		if isKnown && base.ID == f.ID() && !isHidden {
 			continue
 		}
@@ -62,10 +62,10 @@ func (d *Store) FindContested(next spec.Bundle, paths []string) (contested []str
 }
 
 // listBases returns the versions with which the app's files began.
-func (d *Store) listBases(state sharedState, paths []string) map[string]deployedVersion {
+func (inv *Inventory) listBases(state sharedState, paths []string) map[string]deployedVersion {
 	bases := make(map[string]deployedVersion)
 	for _, release := range slices.Backward(state.writable) {
-		files, _ := d.selectFiles(release.Bundle, paths) // without the bundle, every file counts as the app's
+		files, _ := inv.selectFiles(release.Bundle, paths) // without the bundle, every file counts as the app's
 		for _, f := range slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return isInAny(f.Path, release.Shared) }) {
 			if sum, err := f.Sum(); err == nil && f.Mode.IsRegular() {
 				bases[f.Path] = deployedVersion{ID: f.ID(), Sum: sum}
@@ -77,16 +77,16 @@ func (d *Store) listBases(state sharedState, paths []string) map[string]deployed
 }
 
 // findWritten returns the folder in which the app has written a file, or "".
-func (d *Store) findWritten(project string, state sharedState, rel string) string {
+func (inv *Inventory) findWritten(project string, state sharedState, rel string) string {
 	for _, f := range state.writable {
 		st, err := rights.Lstat(filepath.Join(f.Folder, rel))
-		baseline := d.scans.loadBaseline(f)
+		baseline := inv.scans.loadBaseline(f)
 		if err == nil && !isInAny(rel, f.Shared) && baseline != nil && baseline.IsWritten(rel, modTime(st)) {
 			return f.Folder
 		}
 	}
 
-	dir := filepath.Join(d.opts.Folder, sharedFolder, project)
+	dir := filepath.Join(inv.opts.Folder, sharedFolder, project)
 	st, err := rights.Lstat(filepath.Join(dir, rel))
 	if err != nil || state.isSeeded(rel, modTime(st)) {
 		return ""
@@ -95,25 +95,14 @@ func (d *Store) findWritten(project string, state sharedState, rel string) strin
 }
 
 // wasHidden reports whether the app's version has prevailed over a release's without being asked for, as in a rollback.
-func (d *Store) wasHidden(project, rel string, state sharedState) bool {
+func (inv *Inventory) wasHidden(project, rel string, state sharedState) bool {
 	if !state.deployed[rel].IsData {
 		return false
 	}
-	folders, _ := filepath.Glob(filepath.Join(d.opts.Folder, leftoverFolder, project, "*"+unusedSuffix)) // the pattern is valid
+	folders, _ := filepath.Glob(filepath.Join(inv.opts.Folder, leftoverFolder, project, "*"+unusedSuffix)) // the pattern is valid
 	return slices.ContainsFunc(folders, func(folder string) bool { return pathExists(filepath.Join(folder, rel)) })
 }
 
 func isDatabase(root, rel string) bool {
 	return datascan.IsSQLite(filepath.Join(root, rel)) || isInDatabaseFolder(root, rel)
-}
-
-// findPreferred returns whose version of a project's file the operator wants, or "". The newest app has the latest answers.
-func (d *Store) findPreferred(project, rel string) spec.Side {
-	var newest spec.App
-	for _, app := range d.ListDeployed(d.opts.Config()) {
-		if foldername.Of(app.Bundle.Project) == project && app.FindPreferred(rel) != "" && app.Modified >= newest.Modified {
-			newest = app
-		}
-	}
-	return newest.FindPreferred(rel)
 }

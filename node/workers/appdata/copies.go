@@ -26,18 +26,18 @@ import (
 )
 
 // selectValuable returns a project with those of its shared paths that are worth a copy.
-func (d *Store) selectValuable(project string) spec.Bundle {
-	return spec.Bundle{Project: project, SharedPaths: SelectValuable(d.listProjects()[project])}
+func (t *Transfers) selectValuable(project string) spec.Bundle {
+	return spec.Bundle{Project: project, SharedPaths: SelectValuable(t.listProjects()[project])}
 }
 
 // AddData writes a project's data for an hourly copy, and returns its paths.
-func (d *Store) AddData(project string, w *backup.Writer) (paths []backup.Path, _ error) {
+func (t *Transfers) AddData(project string, w *backup.Writer) (paths []backup.Path, _ error) {
 	folder := foldername.Of(project)
-	err := d.keepForExport(folder)
+	err := t.keepForExport(folder)
 	if err != nil { // the rest is worth its copy
 		w.AddMissing(err.Error())
 	}
-	m, err := d.listMovable(d.selectValuable(project))
+	m, err := t.listMovable(t.selectValuable(project))
 	if err != nil {
 		return nil, err
 	}
@@ -47,32 +47,32 @@ func (d *Store) AddData(project string, w *backup.Writer) (paths []backup.Path, 
 	if len(paths) == 0 {
 		return nil, nil
 	}
-	return paths, d.addProject(w, m)
+	return paths, t.addProject(w, m)
 }
 
 // RecoverData adds the files of a copy that this server lacks. It replaces none: where it has another version, that of the copy goes to
 // the leftovers.
-func (d *Store) RecoverData(ctx context.Context, in api.DataMove, from *packs.Reader) (out api.DataMoveResult, _ error) {
+func (t *Transfers) RecoverData(ctx context.Context, in api.DataMove, from *packs.Reader) (out api.DataMoveResult, _ error) {
 	project := foldername.Of(in.Bundle.Project)
-	_ = d.keepForExport(project) // so that files in the release's folder count; RestoreShared logs a failure
-	present, err := d.listMovable(d.selectValuable(in.Bundle.Project))
+	_ = t.keepForExport(project) // so that files in the release's folder count; RestoreShared logs a failure
+	present, err := t.listMovable(t.selectValuable(in.Bundle.Project))
 	if err != nil {
 		return out, err
 	}
 	if in.Copy.NeedsEmpty && len(present.withoutLocal().listPaths()) > 0 {
-		return out, api.Errorf(api.CodeConflict, "", "%s has files of %s already", d.opts.Node, in.Bundle.Project)
+		return out, api.Errorf(api.CodeConflict, "", "%s has files of %s already", t.opts.Node, in.Bundle.Project)
 	}
-	plan := d.sortEntries(project, from, in.Copy.Path)
+	plan := t.sortEntries(project, from, in.Copy.Path)
 	if plan.matches == 0 && in.Copy.Path != "" {
 		return out, api.Errorf(api.CodeNotFound, "", "the copy has no %s", in.Copy.Path)
 	}
 	out.Files, out.Bytes = measureEntries(plan.absent)
 	_, asideBytes := measureEntries(plan.differing)
-	err = CheckDiskSpace(filepath.Join(d.opts.Folder, sharedFolder, project), out.Bytes+asideBytes)
+	err = CheckDiskSpace(filepath.Join(t.opts.Folder, sharedFolder, project), out.Bytes+asideBytes)
 	if err != nil {
 		return out, err
 	}
-	result, err := unpackEntries(ctx, from, slices.Concat(plan.folders, plan.absent), d.RestoreShared)
+	result, err := unpackEntries(ctx, from, slices.Concat(plan.folders, plan.absent), t.RestoreShared)
 	if err != nil {
 		return out, err
 	}
@@ -85,7 +85,7 @@ func (d *Store) RecoverData(ctx context.Context, in api.DataMove, from *packs.Re
 			out.Paths = append(out.Paths, p.Name)
 		}
 	}
-	return out, d.setAside(ctx, from, plan, &out)
+	return out, t.setAside(ctx, from, plan, &out)
 }
 
 func checkRestored(result backup.Result) error {
@@ -97,11 +97,11 @@ func checkRestored(result backup.Result) error {
 	return nil
 }
 
-func (d *Store) setAside(ctx context.Context, from *packs.Reader, plan restorePlan, out *api.DataMoveResult) error {
+func (t *Transfers) setAside(ctx context.Context, from *packs.Reader, plan restorePlan, out *api.DataMoveResult) error {
 	if len(plan.differing) == 0 {
 		return nil
 	}
-	dir := filepath.Join(d.opts.Folder, leftoverFolder, plan.project, "copy-"+time.Now().UTC().Format("20060102-150405.000"))
+	dir := filepath.Join(t.opts.Folder, leftoverFolder, plan.project, "copy-"+time.Now().UTC().Format("20060102-150405.000"))
 	parent, err := rights.OpenFolder(filepath.Dir(dir), 0o700)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (d *Store) setAside(ctx context.Context, from *packs.Reader, plan restorePl
 	}
 	folders := slices.DeleteFunc(slices.Clone(plan.folders), func(e packs.Entry) bool { return !isNeeded[e.Name] })
 	result, err := unpackEntries(ctx, from, append(folders, plan.differing...), func(archive io.Reader) (backup.Result, error) {
-		return backup.Extract(archive, backup.Destination{Dir: dir, SeededFor: nothingIsSeeded, MapOwner: d.mapRestoredOwner})
+		return backup.Extract(archive, backup.Destination{Dir: dir, SeededFor: nothingIsSeeded, MapOwner: t.mapRestoredOwner})
 	})
 	out.Folder, out.ConflictCount = filepath.Join(dir, plan.project), len(plan.differing)
 	for _, e := range plan.differing[:min(len(plan.differing), maxListedConflicts)] {
@@ -174,7 +174,7 @@ type restorePlan struct {
 }
 
 // sortEntries treats a database as one unit, since a part of an older version would damage it. wanted may be empty.
-func (d *Store) sortEntries(project string, from *packs.Reader, wanted string) restorePlan {
+func (t *Transfers) sortEntries(project string, from *packs.Reader, wanted string) restorePlan {
 	plan := restorePlan{project: project}
 	names := make(map[string]bool)
 	for _, e := range from.Entries {
@@ -197,12 +197,12 @@ func (d *Store) sortEntries(project string, from *packs.Reader, wanted string) r
 			units[unit] = append(units[unit], e)
 		}
 	}
-	isEmpty := d.findEmptyPaths(project, from.Paths)
+	isEmpty := t.findEmptyPaths(project, from.Paths)
 	for _, unit := range slices.Sorted(maps.Keys(units)) {
 		switch {
-		case isEmpty(unit) || d.lacksUnit(project, unit):
+		case isEmpty(unit) || t.lacksUnit(project, unit):
 			plan.absent = append(plan.absent, units[unit]...)
-		case slices.ContainsFunc(units[unit], func(e packs.Entry) bool { return !d.hasEntry(project, e) }):
+		case slices.ContainsFunc(units[unit], func(e packs.Entry) bool { return !t.hasEntry(project, e) }):
 			plan.differing = append(plan.differing, units[unit]...)
 		}
 	}
@@ -224,10 +224,10 @@ func findUnit(rel string, names map[string]bool) string {
 }
 
 // findEmptyPaths tells whether a name is in a path that has only the files of a release, which a restore replaces.
-func (d *Store) findEmptyPaths(project string, paths []backup.Path) func(rel string) bool {
-	isSeeded := d.readShared(project).isSeeded
+func (t *Transfers) findEmptyPaths(project string, paths []backup.Path) func(rel string) bool {
+	isSeeded := t.readShared(project).isSeeded
 	empty := slices.DeleteFunc(slices.Clone(paths), func(p backup.Path) bool {
-		root, rel := d.locateData(project, p.Name)
+		root, rel := t.locateData(project, p.Name)
 		return backup.HasData(root, rel, isSeeded)
 	})
 	return func(rel string) bool {
@@ -236,8 +236,8 @@ func (d *Store) findEmptyPaths(project string, paths []backup.Path) func(rel str
 }
 
 // lacksUnit is false if even a journal is left.
-func (d *Store) lacksUnit(project, unit string) bool {
-	name := filepath.Join(d.locateData(project, unit))
+func (t *Transfers) lacksUnit(project, unit string) bool {
+	name := filepath.Join(t.locateData(project, unit))
 	if isRealFolder(name) {
 		return !hasEntries(name)
 	}
@@ -245,8 +245,8 @@ func (d *Store) lacksUnit(project, unit string) bool {
 }
 
 // hasEntry also accepts the whole second that an earlier restore has set.
-func (d *Store) hasEntry(project string, e packs.Entry) bool {
-	st, err := rights.Lstat(filepath.Join(d.locateData(project, findRelative(e))))
+func (t *Transfers) hasEntry(project string, e packs.Entry) bool {
+	st, err := rights.Lstat(filepath.Join(t.locateData(project, findRelative(e))))
 	if err != nil {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle"
+	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
@@ -29,23 +30,9 @@ type deployedVersion struct {
 	IsData bool `json:"is_data,omitempty"`
 }
 
-func (d *Store) selectFiles(bundleName string, paths []string) ([]bundle.PackedFile, error) {
-	name, err := bundle.ParseName(bundleName)
-	if err != nil || len(paths) == 0 {
-		return nil, err
-	}
-	sorted := slices.Sorted(slices.Values(paths))
-	return d.chunks.SelectFiles(name, func(rel string) (isInside bool) {
-		for ; rel != "." && !isInside; rel = path.Dir(rel) {
-			_, isInside = slices.BinarySearch(sorted, rel)
-		}
-		return isInside
-	})
-}
-
 // addKept records kept paths, and the files that they began with in a bundle.
-func (h *handoverManager) addKept(u *usage, bundleName string, paths []string) error {
-	files, _ := h.store.selectFiles(bundleName, paths) // without the bundle, every file counts as the app's
+func (h *Handovers) addKept(u *usage, bundleName string, paths []string) error {
+	files, _ := h.selectFiles(bundleName, paths) // without the bundle, every file counts as the app's
 	if u.Deployed == nil {
 		u.Deployed = make(map[string]deployedVersion)
 	}
@@ -74,13 +61,13 @@ func (h *handoverManager) addKept(u *usage, bundleName string, paths []string) e
 
 // updateDeployed adds, replaces and removes the deployed files in kept paths, so that they are those of a release. A step runs while
 // the previous release serves, so it gets its files, but takes away no file or page of that.
-func (h *handoverManager) updateDeployed(u *usage, release supervisor.Files, isStep bool) error {
+func (h *Handovers) updateDeployed(u *usage, release supervisor.Files, isStep bool) error {
 	folder := u.findFolder(release.Folder)
 	if len(u.Kept) == 0 || u.DeployedFrom == release.Bundle || folder == nil {
 		return nil
 	}
 	links := slices.DeleteFunc(slices.Clone(folder.Shared), func(name string) bool { return !u.isUndeclared(name) })
-	files, err := h.store.selectFiles(release.Bundle, links)
+	files, err := h.selectFiles(release.Bundle, links)
 	st, statErr := rights.Lstat(release.Folder)
 	if err != nil || statErr != nil {
 		return errors.Join(err, statErr)
@@ -120,7 +107,7 @@ const (
 )
 
 type fileUpdater struct {
-	h            *handoverManager
+	h            *Handovers
 	u            *usage
 	folder       string // of the release
 	owner, group int
@@ -146,7 +133,7 @@ func isBeingWritten(name string) bool {
 
 func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error) {
 	if up.isAsDeployed(rel, version) && !slices.Contains(up.u.Kept, rel) {
-		_, err = up.h.store.leftovers.moveIn(up.h.homePath(up.u, rel), up.folder, rel)
+		_, err = up.h.leftovers.moveIn(up.h.homePath(up.u, rel), up.folder, rel)
 	}
 	if err == nil && !version.IsData {
 		delete(up.u.Deployed, rel)
@@ -155,14 +142,14 @@ func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error
 }
 
 func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
-	d, home := up.h.store, up.h.homePath(up.u, f.Path)
+	home := up.h.homePath(up.u, f.Path)
 	old, isKnown := up.u.Deployed[f.Path]
 	next := deployedVersion{ID: f.ID(), Sum: old.Sum, IsData: old.IsData}
 	if next.ID != old.ID {
 		next.Sum, err = f.Sum()
 	}
 	var other string
-	side := d.findPreferred(up.u.project, f.Path)
+	side := up.h.findPreferred(up.u.project, f.Path)
 	prefersRelease := side == spec.SideRelease && !isDatabase(up.h.homePath(up.u, ""), f.Path)
 	switch {
 	case err != nil, next.Sum == old.Sum && !(prefersRelease && old.IsData):
@@ -175,14 +162,14 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 	case prefersRelease:
 		next.IsData = false
 		other, err = up.replaceFile(f, up.folder)
-		d.scans.addNote(up.folder, releaseWins, f.Path, other)
+		up.h.scans.addNote(up.folder, releaseWins, f.Path, other)
 	case datascan.IsCode(f.Path) && isKnown && !datascan.HoldsUploads(f.Path) && side == "":
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
-		d.scans.addNote(up.folder, releaseWins, f.Path, other)
+		up.h.scans.addNote(up.folder, releaseWins, f.Path, other)
 	default:
-		next.IsData, other = isKnown, filepath.Join(d.ParallelPath(up.folder, leftoverFolder)+unusedSuffix, f.Path)
+		next.IsData, other = isKnown, filepath.Join(up.h.ParallelPath(up.folder, leftoverFolder)+unusedSuffix, f.Path)
 		err = errors.Join(createFolder(filepath.Dir(other), 0o700), up.writeFile(f, other))
-		d.scans.addNote(up.folder, "the app and the release have both changed %s: the app's version is used, and the release's is %s",
+		up.h.scans.addNote(up.folder, "the app and the release have both changed %s: the app's version is used, and the release's is %s",
 			f.Path, other)
 	}
 	if err == nil {
@@ -212,11 +199,11 @@ func (up fileUpdater) replaceFile(f bundle.PackedFile, folder string) (previous 
 			return errors.Join(err, s.dir.RemoveAll(s.name))
 		}
 		if s.dir.Exchange(s.name, s.homeDir, s.homeName) == nil {
-			previous, err = up.h.store.leftovers.moveIn(temp, folder, f.Path)
+			previous, err = up.h.leftovers.moveIn(temp, folder, f.Path)
 			return err
 		}
 		if hasEntry(s.homeDir, s.homeName) { // the file system has no atomic exchange
-			previous, err = up.h.store.leftovers.moveIn(home, folder, f.Path)
+			previous, err = up.h.leftovers.moveIn(home, folder, f.Path)
 		}
 		if err != nil {
 			return err
@@ -242,21 +229,20 @@ func (up fileUpdater) writeFile(f bundle.PackedFile, name string) error {
 
 // noteIgnoredCode tells the deploy of code that the next release does not get: what the app has changed in the last one, and what the
 // next one has changed in a declared shared path.
-func (h *handoverManager) noteIgnoredCode(u *usage, last, next supervisor.Files) {
-	d := h.store
-	found := d.scans.scan(last)
+func (h *Handovers) noteIgnoredCode(u *usage, last, next supervisor.Files) {
+	found := h.scans.scan(last)
 	for _, rel := range found.ChangedCode {
 		if !isInAny(rel, found.ListKept()) {
-			d.scans.addNote(next.Folder, "the app has written code, %s: only the release's version is used, and the app's moves to %s",
-				rel, d.ParallelPath(last.Folder, leftoverFolder))
+			h.scans.addNote(next.Folder, "the app has written code, %s: only the release's version is used, and the app's moves to %s",
+				rel, h.ParallelPath(last.Folder, leftoverFolder))
 		}
 	}
-	files, _ := d.selectFiles(next.Bundle, next.Shared) // best effort
+	files, _ := h.selectFiles(next.Bundle, next.Shared) // best effort
 	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !datascan.IsCode(f.Path) })
 	for _, f := range files[:min(len(files), maxKeptPaths)] {
 		sum, err := f.Sum()
 		if err == nil && !hasSum(h.homePath(u, f.Path), sum) {
-			d.scans.addNote(next.Folder, "the release's %s is not used, because it is in a shared path; share only the data in it", f.Path)
+			h.scans.addNote(next.Folder, "the release's %s is not used, because it is in a shared path; share only the data in it", f.Path)
 		}
 	}
 }
@@ -288,4 +274,15 @@ func sumFile(name string) (bundle.Name, error) {
 	sum := sha256.New()
 	_, err = io.Copy(sum, file)
 	return bundle.Name(sum.Sum(nil)), err
+}
+
+// findPreferred returns whose version of a project's file the operator wants, or "". The newest app has the latest answers.
+func (l *Layout) findPreferred(project, rel string) spec.Side {
+	var newest spec.App
+	for _, app := range l.ListDeployed(l.opts.Config()) {
+		if foldername.Of(app.Bundle.Project) == project && app.FindPreferred(rel) != "" && app.Modified >= newest.Modified {
+			newest = app
+		}
+	}
+	return newest.FindPreferred(rel)
 }

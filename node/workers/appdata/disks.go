@@ -13,21 +13,21 @@ import (
 )
 
 // disksFile returns the file that lists, one per line, a project's shared paths seen on a different disk than the data folder.
-func (d *Store) disksFile(project string) string {
-	return filepath.Join(d.opts.Folder, "disks", project)
+func (l *Layout) disksFile(project string) string {
+	return filepath.Join(l.opts.Folder, "disks", project)
 }
 
 // findUnmounted records which shared paths are on another disk, and returns the recorded ones that no longer are. Without the record,
 // the mount point of a missing disk would look like a folder that the app has emptied.
-func (d *Store) findUnmounted(project string, paths []string) (unmounted []string) {
+func (l *Layout) findUnmounted(project string, paths []string) (unmounted []string) {
 	var dataStat, st unix.Stat_t
-	if unix.Stat(d.opts.Folder, &dataStat) != nil {
+	if unix.Stat(l.opts.Folder, &dataStat) != nil {
 		return nil
 	}
-	file := d.disksFile(project)
+	file := l.disksFile(project)
 	record, _ := os.ReadFile(file) // most projects have none
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		name := filepath.Join(d.opts.Folder, sharedFolder, project, path)
+		name := filepath.Join(l.opts.Folder, sharedFolder, project, path)
 		// The nearest folder counts: on overlayfs, a file can report another device than its folder.
 		for (unix.Stat(name, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFDIR) && name != filepath.Dir(name) {
 			name = filepath.Dir(name)
@@ -38,7 +38,7 @@ func (d *Store) findUnmounted(project string, paths []string) (unmounted []strin
 		case !isRecorded && st.Dev != dataStat.Dev:
 			record = append(record, path+"\n"...)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), wholefile.Write(file, record, 0o600)); err != nil {
-				d.log.Debug("the disk of a shared path is not recorded yet", "err", err)
+				l.log.Debug("the disk of a shared path is not recorded yet", "err", err)
 			}
 		}
 	}

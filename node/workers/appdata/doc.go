@@ -1,14 +1,17 @@
-// Package appdata finds an app's data, and keeps it from one release to the next.
+// Package appdata keeps what an app has written from one release to the next. Package datascan finds it.
 //
-// Data is what an app has created or changed, without caches, logs and build output. A shared path outlasts releases: its data lives at its
-// home in the project's shared folder, and each release folder has a symlink to it. A hand-over passes shared paths from one release
-// folder to the next. See DESIGN.md.
+// A shared path outlasts releases: its data lives at its home in the project's shared folder, and each release folder has a symlink to it.
+// A hand-over passes shared paths from one release folder to the next. See DESIGN.md.
 //
-// Concurrency: Store is safe for concurrent use. A Baseline never changes, and scans share no state.
+// Concurrency: Store and its parts are safe for concurrent use.
 //
-// Errors: a scan skips what it cannot read, and says so in its result. A failed hand-over can be repeated.
+// Errors: a failed hand-over can be repeated.
 //
-// Read names.go, baseline.go and scan.go; store.go and layout.go; for shared paths handover.go, usage.go, releasepath.go, sharedpath.go,
-// exclusive.go and mirror.go; for undeclared data kept.go, keptlinks.go, deployedfiles.go and written.go; for other servers snapshot.go,
-// send.go, receive.go and copies.go; then lost.go, leftover.go and accounts.go, conversion.go, secretfiles.go.
+// Read store.go, and then one of its parts:
+//   - Layout: layout.go, bundles.go, lost.go, disks.go and secretfiles.go.
+//   - Accounts: accounts.go, sharedowner.go and conversion.go.
+//   - Handovers: handover.go, usage.go, releasepath.go, sharedpath.go and mirror.go; for undeclared files scans.go, started.go, kept.go,
+//     keptlinks.go, deployedfiles.go and leftover.go.
+//   - Inventory: written.go, local.go, kinds.go, contested.go, exclusive.go and receipts.go.
+//   - Transfers: snapshot.go, send.go, receive.go and copies.go.
 package appdata

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -18,11 +19,13 @@ import (
 	"meshnode/store/spec"
 )
 
-// handoverManager passes shared paths (files and folders that outlast releases) from one release folder to the next. The data lives at the
+// Handovers passes shared paths (files and folders that outlast releases) from one release folder to the next. The data lives at the
 // path's home in the project's shared folder, and each release has a symlink to it. An app that saves by renaming replaces the link, so the
 // new file must be moved home. DESIGN.md has the rules.
-type handoverManager struct {
-	store *Store
+type Handovers struct {
+	*Accounts
+	scans     *scanCache
+	leftovers *leftoverStore
 
 	mu       sync.Mutex                    // guards the fields below; held while shared paths are moved
 	usages   map[string]*usage             // each project's record of the release folders it has run in
@@ -33,14 +36,20 @@ type handoverManager struct {
 	work     sync.WaitGroup
 }
 
+func newHandovers(accounts *Accounts) *Handovers {
+	return &Handovers{Accounts: accounts, scans: &scanCache{layout: accounts.Layout, folders: make(map[string]*folderScan)},
+		leftovers: &leftoverStore{layout: accounts.Layout}, usages: make(map[string]*usage), watched: make(map[string]string),
+		running: make(map[string][]supervisor.Files), mirrored: make(map[string]bool)}
+}
+
 // BeforeStart ensures that a worker about to start finds the app's latest data at each shared path.
-func (d *Store) BeforeStart(worker supervisor.Spec) error {
-	if err := d.PrepareAccount(worker.Account); err != nil {
+func (h *Handovers) BeforeStart(worker supervisor.Spec) error {
+	if err := h.PrepareAccount(worker.Account); err != nil {
 		return err
 	}
-	next, h := worker.Account.Files, d.handovers
+	next := worker.Account.Files
 	if next.Folder == "" {
-		d.Adopted(worker) // an older meshnode version may have left Files unset
+		h.Adopted(worker) // an older meshnode version may have left Files unset
 		return nil
 	}
 	return h.withUsage(next.Folder, func(u *usage) error {
@@ -58,7 +67,7 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 			err = h.switchFolderWithData(u, worker)
 		}
 		if err == nil {
-			err = d.placeSecretFiles(worker)
+			err = h.placeSecretFiles(worker)
 		}
 		if err == nil {
 			h.running[worker.App] = append(h.running[worker.App], next)
@@ -68,17 +77,17 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 }
 
 // Adopted registers a worker inherited from the previous node process.
-func (d *Store) Adopted(worker supervisor.Spec) {
-	d.handovers.mu.Lock()
-	defer d.handovers.mu.Unlock()
-	if f := d.handovers.workerFiles(worker); f.Folder != "" {
-		d.handovers.running[worker.App] = append(d.handovers.running[worker.App], f)
+func (h *Handovers) Adopted(worker supervisor.Spec) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if f := h.workerFiles(worker); f.Folder != "" {
+		h.running[worker.App] = append(h.running[worker.App], f)
 	}
 }
 
 // workerFiles falls back on the working directory for workers started by an older meshnode version.
-func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
-	releases := filepath.Join(h.store.opts.Folder, ReleasesFolder)
+func (h *Handovers) workerFiles(worker supervisor.Spec) supervisor.Files {
+	releases := filepath.Join(h.opts.Folder, ReleasesFolder)
 	rest, inReleases := strings.CutPrefix(worker.Dir+"/", releases+"/")
 	parts := strings.SplitN(rest, "/", 3)
 	if worker.Account.Files.Folder == "" && inReleases && len(parts) == 3 {
@@ -89,12 +98,12 @@ func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
 
 // AfterExit moves files that a worker saved by renaming to their homes. If the worker belonged to a rolled-back release, u.Last (the folder
 // in which each app last ran) reverts to the folder of the remaining workers.
-func (d *Store) AfterExit(worker supervisor.Spec) {
-	h, exited := d.handovers, d.handovers.workerFiles(worker)
+func (h *Handovers) AfterExit(worker supervisor.Spec) {
+	exited := h.workerFiles(worker)
 	if exited.Folder == "" {
 		return
 	}
-	defer d.passOnRootFiles(worker) // after its last files have moved
+	defer h.passOnRootFiles(worker) // after its last files have moved
 	h.logError(h.withUsage(exited.Folder, func(u *usage) error {
 		inSameFolder := func(f supervisor.Files) bool { return f.Folder == exited.Folder }
 		runs := h.running[worker.App]
@@ -116,18 +125,18 @@ func (d *Store) AfterExit(worker supervisor.Spec) {
 	}))
 }
 
-func (h *handoverManager) logError(err error) {
+func (h *Handovers) logError(err error) {
 	if err != nil {
-		h.store.log.Error("a shared path stays in the folder of its release", "err", err)
+		h.log.Error("a shared path stays in the folder of its release", "err", err)
 	}
 }
 
-func (h *handoverManager) homePath(u *usage, name string) string {
-	return filepath.Join(h.store.opts.Folder, sharedFolder, u.project, name)
+func (h *Handovers) homePath(u *usage, name string) string {
+	return filepath.Join(h.opts.Folder, sharedFolder, u.project, name)
 }
 
 // syncToShared moves the files and folders that replaced links to their homes. In a conflict the older release wins, as it was serving.
-func (h *handoverManager) syncToShared(u *usage) (err error) {
+func (h *Handovers) syncToShared(u *usage) (err error) {
 	for name, folder := range u.MovedInUse {
 		if !hasWriter(h.homePath(u, name)) {
 			h.logError(h.collectJournals(u, folder, name))
@@ -143,7 +152,7 @@ func (h *handoverManager) syncToShared(u *usage) (err error) {
 				continue
 			}
 			err = errors.Join(err, h.followRotation(u, f, name))
-			setAside := h.store.leftovers.setAsideFunc(f.Folder)
+			setAside := h.leftovers.setAsideFunc(f.Folder)
 			if mode.IsRegular() && !moved[name] { // an ordinary save, so keep just one older version
 				setAside = func(home string) error { return moveSafely(home, home+".older") }
 			}
@@ -160,7 +169,7 @@ func (h *handoverManager) syncToShared(u *usage) (err error) {
 	return err
 }
 
-func (h *handoverManager) collectJournals(u *usage, folder, name string) error {
+func (h *Handovers) collectJournals(u *usage, folder, name string) error {
 	p, err := h.resolvePath(u, supervisor.Files{Folder: folder}, name)
 	if err != nil {
 		return err
@@ -168,7 +177,7 @@ func (h *handoverManager) collectJournals(u *usage, folder, name string) error {
 	return p.edit((*sharedPath).collectJournals)
 }
 
-func (h *handoverManager) isSharedByWorker(u *usage, name string) bool {
+func (h *Handovers) isSharedByWorker(u *usage, name string) bool {
 	for _, runs := range h.running {
 		for _, run := range runs {
 			if f := u.findFolder(run.Folder); f != nil && slices.Contains(f.Shared, name) {
@@ -181,7 +190,7 @@ func (h *handoverManager) isSharedByWorker(u *usage, name string) bool {
 
 // restoreLinks recreates a release folder's missing links. With afterExit, a missing link means that the worker deleted the file, so the
 // home is renamed to NAME.older; paths that other workers still use are skipped.
-func (h *handoverManager) restoreLinks(u *usage, f supervisor.Files, afterExit bool) (err error) {
+func (h *Handovers) restoreLinks(u *usage, f supervisor.Files, afterExit bool) (err error) {
 	for _, name := range f.Shared {
 		p, resolveErr := h.resolvePath(u, f, name)
 		if resolveErr != nil {
@@ -224,7 +233,7 @@ func findUnshared(folder, name string) (rel string, mode fs.FileMode) {
 }
 
 // switchFolder hands the shared paths over to the worker's release folder. It can be rerun after a crash at any point.
-func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
+func (h *Handovers) switchFolder(u *usage, worker supervisor.Spec) error {
 	next := worker.Account.Files
 	isNewFolder := u.findFolder(next.Folder) == nil
 	if err := h.linkDeclared(u, worker, isNewFolder); err != nil {
@@ -249,7 +258,7 @@ func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
 }
 
 // linkDeclared links a worker's declared paths, first in the folders that may have their data, and then in its own.
-func (h *handoverManager) linkDeclared(u *usage, worker supervisor.Spec, isNewFolder bool) error {
+func (h *Handovers) linkDeclared(u *usage, worker supervisor.Spec, isNewFolder bool) error {
 	next := worker.Account.Files
 	owner, group, err := supervisor.LookupOwner(worker.Account)
 	if err != nil {
@@ -281,8 +290,8 @@ func (h *handoverManager) linkDeclared(u *usage, worker supervisor.Spec, isNewFo
 
 // listSourceFolders returns the last release folders of all apps that will share a path. Other apps count because a migration or a new app
 // may start before the app that has the data.
-func (h *handoverManager) listSourceFolders(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
-	c := h.store.opts.Config()
+func (h *Handovers) listSourceFolders(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
+	c := h.opts.Config()
 	apps := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Last)), func(app string) bool {
 		return app == worker.App || !slices.Contains(nextSharedPaths(c, app), name)
 	})
@@ -308,7 +317,7 @@ func nextSharedPaths(c *spec.Cluster, app string) []string {
 }
 
 // relocateHome moves a home when the app's folder within the project changes, as when its whole monorepo is deployed.
-func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name string) error {
+func (h *Handovers) relocateHome(u *usage, worker supervisor.Spec, name string) error {
 	last, next := u.Last[worker.App], worker.Account.Files
 	f := u.findFolder(last.Folder)
 	prev := previousName(last.AppDir, next.AppDir, name)
@@ -317,17 +326,17 @@ func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name st
 	if !hasHome || !wasShared || slices.Contains(next.Shared, prev) {
 		return nil
 	}
-	return h.moveHome(u, rel, name, h.store.leftovers.setAsideFunc(last.Folder))
+	return h.moveHome(u, rel, name, h.leftovers.setAsideFunc(last.Folder))
 }
 
 // findHome reports whether a home is a real file or folder, and where. The link that moveHome leaves is none.
-func (h *handoverManager) findHome(u *usage, name string) (rel string, isReal bool) {
+func (h *Handovers) findHome(u *usage, name string) (rel string, isReal bool) {
 	rel, _ = findUnshared(h.homePath(u, ""), name)
 	return rel, rel != ""
 }
 
 // moveHome gives a home another name. The old one keeps working through a link.
-func (h *handoverManager) moveHome(u *usage, from, to string, setAside func(home string) error) error {
+func (h *Handovers) moveHome(u *usage, from, to string, setAside func(home string) error) error {
 	return editSharedPath(h.homePath(u, ""), from, h.homePath(u, to), func(s *sharedPath) error { return s.moveToHome(setAside) })
 }
 
@@ -337,4 +346,23 @@ func previousName(oldDir, newDir, name string) string {
 		return path.Join(oldDir, rest)
 	}
 	return name
+}
+
+// RequestMove has the next worker of an app find its project's data in the shared folder, even if it starts in the same release folder.
+func (h *Handovers) RequestMove(app spec.App) {
+	h.logError(h.withUsage(h.ReleaseDir(app), func(u *usage) error {
+		u.movesFor = app.Name
+		return nil
+	}))
+}
+
+// RecordStart notes what a worker has written since it was started. It listens, and has had no visitor yet.
+func (h *Handovers) RecordStart(worker supervisor.Spec, begun time.Time) {
+	if worker.Account.Files.Folder == "" || worker.Account.Embedded != nil {
+		return
+	}
+	err := h.scans.recordStart(worker.App, worker.Account.Files, begun)
+	if err != nil {
+		h.log.Warn("what an app writes at its start is not recorded", "app", worker.App, "err", err)
+	}
 }

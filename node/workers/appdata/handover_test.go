@@ -38,7 +38,7 @@ func unpackShop(t *testing.T, d *Store, shared []string, files ...string) *relea
 	name := packFiles(t, d, texts)
 	app := deployedApp(spec.Bundle{Name: name.String(), Project: "shop", SharedPaths: shared})
 	dir := d.ReleaseDir(app)
-	_, err := d.handovers.beginUnpacking(app.Name, dir)
+	_, err := d.Handovers.beginUnpacking(app.Name, dir)
 	target := bundle.Target{Dir: dir, Owner: -1, Concurrency: 1, Manifest: d.ParallelPath(dir, ManifestsFolder)}
 	if err = errors.Join(err, createSharedDir(d.SharedDir(app), -1, -1), d.chunks.Unpack(t.Context(), name, target)); err != nil {
 		t.Fatal(err)
@@ -454,7 +454,7 @@ func TestMirrorKeepsTheVersionBehindTheLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		write(t, r.path("events.log"), text)
-		d.handovers.mirrorProject(d.handovers.usages["shop"])
+		d.Handovers.mirrorProject(d.Handovers.usages["shop"])
 		expectText(t, text, r.sharedPath("events.log"))
 		expectText(t, "old lines", r.sharedPath("events.log.older"))
 	}

@@ -50,7 +50,7 @@ func runsIn(running []supervisor.Files, folder string) bool {
 }
 
 // listRunning returns the files of the project's processes.
-func (h *handoverManager) listRunning(u *usage) (running []supervisor.Files) {
+func (h *Handovers) listRunning(u *usage) (running []supervisor.Files) {
 	for _, app := range slices.Sorted(maps.Keys(h.running)) {
 		running = append(running, h.running[app]...)
 	}
@@ -58,7 +58,7 @@ func (h *handoverManager) listRunning(u *usage) (running []supervisor.Files) {
 }
 
 // listActive names the release folders in which a process runs, or would start without a hand-over.
-func (h *handoverManager) listActive(u *usage) (names []string) {
+func (h *Handovers) listActive(u *usage) (names []string) {
 	for _, f := range slices.AppendSeq(h.listRunning(u), maps.Values(u.Last)) {
 		names = withPath(names, filepath.Base(f.Folder))
 	}
@@ -68,11 +68,11 @@ func (h *handoverManager) listActive(u *usage) (names []string) {
 // listWritable returns the release folders that may hold data which is not kept yet. Where two have written a file, the first one's is
 // used: that in which a process runs, or else that which served earlier. A privileged app has no part in the project's data, because the
 // other apps could change it.
-func (h *handoverManager) listWritable(u *usage) (folders []*supervisor.Files) {
+func (h *Handovers) listWritable(u *usage) (folders []*supervisor.Files) {
 	var idle []*supervisor.Files
 	running := h.listRunning(u)
 	for _, name := range slices.Concat(u.Unscanned, h.listActive(u)) {
-		f := u.findFolder(filepath.Join(h.store.opts.Folder, ReleasesFolder, u.project, name))
+		f := u.findFolder(filepath.Join(h.opts.Folder, ReleasesFolder, u.project, name))
 		switch {
 		case f == nil || slices.Contains(folders, f) || slices.Contains(idle, f):
 		case strings.HasSuffix(name, managerSuffix) || isGone(f.Folder):
@@ -94,7 +94,7 @@ func isDeclared(apps map[string]supervisor.Files, rel string) bool {
 func (u *usage) isUndeclared(rel string) bool { return isInAny(rel, u.Kept) && !u.isDeclared(rel) }
 
 // switchFolderWithData hands the shared paths and the undeclared data over to the worker's release folder.
-func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec) error {
+func (h *Handovers) switchFolderWithData(u *usage, worker supervisor.Spec) error {
 	last, next := u.Last[worker.App], worker.Account.Files
 	if len(u.Folders) == 0 && !hasEntries(h.homePath(u, "")) {
 		u.Since = time.Now().Unix()
@@ -131,14 +131,14 @@ func (h *handoverManager) switchFolderWithData(u *usage, worker supervisor.Spec)
 }
 
 // forgetScratch gives no further release the kept paths that the app file now wants left behind. Their homes stay.
-func (h *handoverManager) forgetScratch(u *usage) {
-	baseline := h.store.scans.describeKept(u.project, sharedState{})
+func (h *Handovers) forgetScratch(u *usage) {
+	baseline := h.scans.describeKept(u.project, sharedState{})
 	u.Kept = slices.DeleteFunc(slices.Clone(u.Kept), baseline.IsScratch)
 }
 
 // keepLateData passes on what one release has written while another ran. starting is the folder of a worker that is about to start, if any.
 // If no app serves the release whose files are in the kept paths, as after a refused one, they return to those of a running release.
-func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err error) {
+func (h *Handovers) keepLateData(u *usage, starting supervisor.Files) (err error) {
 	if len(h.listWritable(u)) > 1 || len(u.Kept) > 0 {
 		err = h.keepData(u)
 	}
@@ -149,7 +149,7 @@ func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err
 			if last.Folder != f.Folder {
 				continue
 			}
-			isIdleJob := h.store.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0
+			isIdleJob := h.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0
 			if isIdleJob {
 				continue
 			}
@@ -165,7 +165,7 @@ func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err
 }
 
 // keepAllData moves all of a project's data to its shared folder, as a snapshot needs it.
-func (h *handoverManager) keepAllData(u *usage) error {
+func (h *Handovers) keepAllData(u *usage) error {
 	if err := errors.Join(h.syncToShared(u), h.keepDataDeeply(u)); err != nil || len(u.Kept) == 0 {
 		return err
 	}
@@ -173,9 +173,9 @@ func (h *handoverManager) keepAllData(u *usage) error {
 }
 
 // keepData moves the data in release folders to the shared folder, and links it in each of them. It can be rerun after a crash.
-func (h *handoverManager) keepData(u *usage) error { return h.keepFound(u, datascan.Scan) }
+func (h *Handovers) keepData(u *usage) error { return h.keepFound(u, datascan.Scan) }
 
-func (h *handoverManager) keepFound(u *usage, scan scanFunc) (err error) {
+func (h *Handovers) keepFound(u *usage, scan scanFunc) (err error) {
 	folders := h.listWritable(u)
 	before := fmt.Sprint(u.Kept, u.Folders)
 	for _, f := range folders {
@@ -199,15 +199,15 @@ func (h *handoverManager) keepFound(u *usage, scan scanFunc) (err error) {
 	return errors.Join(err, h.saveUsage(u))
 }
 
-func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files, scan scanFunc) error {
-	if h.store.isStaticProject(u.project) {
+func (h *Handovers) keepDataOf(u *usage, f *supervisor.Files, scan scanFunc) error {
+	if h.isStaticProject(u.project) {
 		return nil
 	}
-	found := h.store.scans.scanWith(scan, *f)
+	found := h.scans.scanWith(scan, *f)
 	hasRenamed, err := h.forgetRemoved(u, f, found.Links)
 	if hasRenamed {
 		err = errors.Join(err, h.syncToShared(u))
-		found = h.store.scans.scanWith(scan, *f)
+		found = h.scans.scanWith(scan, *f)
 	}
 	if err != nil {
 		return err
@@ -222,8 +222,8 @@ func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files, scan scanFun
 	return err
 }
 
-func (h *handoverManager) keepPaths(u *usage, f *supervisor.Files, paths []string) error {
-	paths = slices.DeleteFunc(paths, func(name string) bool { return h.store.isOtherUsers(*f, name) })
+func (h *Handovers) keepPaths(u *usage, f *supervisor.Files, paths []string) error {
+	paths = slices.DeleteFunc(paths, func(name string) bool { return h.isOtherUsers(*f, name) })
 	if len(paths) == 0 {
 		return nil
 	}
@@ -241,7 +241,7 @@ func (h *handoverManager) keepPaths(u *usage, f *supervisor.Files, paths []strin
 }
 
 // keepDataDeeply is keepData with the databases among packages, which are too slow to search at each start and exit.
-func (h *handoverManager) keepDataDeeply(u *usage) error {
+func (h *Handovers) keepDataDeeply(u *usage) error {
 	return h.keepFound(u, datascan.ScanDeeply)
 }
 
@@ -264,7 +264,7 @@ func splitKeepable(found []string, f supervisor.Files) (keepable, lost []string)
 
 // followAppDir moves kept paths along with the app's folder in the project, as when its whole monorepo is deployed. The old name keeps
 // working through a link.
-func (h *handoverManager) followAppDir(u *usage, last, next supervisor.Files) error {
+func (h *Handovers) followAppDir(u *usage, last, next supervisor.Files) error {
 	st, err := rights.Lstat(next.Folder)
 	for _, name := range u.Kept {
 		if err != nil {
@@ -288,7 +288,7 @@ func (h *handoverManager) followAppDir(u *usage, last, next supervisor.Files) er
 	return errors.Join(err, h.keepData(u))
 }
 
-func (h *handoverManager) renameKept(u *usage, from, to string, owner, group int) error {
+func (h *Handovers) renameKept(u *usage, from, to string, owner, group int) error {
 	u.Kept = withPath(u.Kept, to)
 	if err := h.saveUsage(u); err != nil { // before the move, so that a crash hides nothing
 		return err

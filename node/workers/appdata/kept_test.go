@@ -138,8 +138,8 @@ func TestLateWriteOutlastsAPowerCut(t *testing.T) {
 	d := openUnwatched(t)
 	first, second := unpackShop(t, d, nil).start(), unpackShop(t, d, nil).start()
 	first.write("orders/1", "late")
-	clear(d.handovers.usages)
-	clear(d.handovers.running)
+	clear(d.Handovers.usages)
+	clear(d.Handovers.running)
 	second.start().expect("orders/1", "late")
 }
 
@@ -309,7 +309,7 @@ func TestJournalComesHomeThroughALinkedFolder(t *testing.T) {
 // blockUsage makes every save of the project's usage fail, as on a full disk.
 func (r *release) blockUsage() {
 	r.t.Helper()
-	file := r.d.handovers.usageFile(&usage{project: filepath.Base(r.d.SharedDir(r.app))})
+	file := r.d.Handovers.usageFile(&usage{project: filepath.Base(r.d.SharedDir(r.app))})
 	if err := errors.Join(os.Remove(file), os.MkdirAll(filepath.Join(file, "in the way"), 0o700)); err != nil {
 		r.t.Fatal(err)
 	}

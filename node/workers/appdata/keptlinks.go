@@ -21,16 +21,16 @@ import (
 
 // listLinks returns the kept paths as a release folder links them. Where it has programs in a kept folder, it links the data one by one.
 // If the project's apps have different users, each gets only its own data.
-func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []string) {
+func (h *Handovers) listLinks(u *usage, f supervisor.Files) (links []string) {
 	if len(u.Kept) == 0 {
 		return nil
 	}
-	baseline := cmp.Or(h.store.scans.loadBaseline(f), &datascan.Baseline{})
+	baseline := cmp.Or(h.scans.loadBaseline(f), &datascan.Baseline{})
 	seeds := sharedState{seeded: u.Seeded}
 	for queue := slices.Clone(u.Kept); len(queue) > 0; queue = queue[1:] {
 		name := queue[0]
 		switch {
-		case h.store.isOtherUsers(f, name):
+		case h.isOtherUsers(f, name):
 		case !baseline.HasPrograms(name) || isInAny(name, f.Shared):
 			links = append(links, name)
 		default:
@@ -50,13 +50,6 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 	return links
 }
 
-// isOtherUsers reports whether an app with another user than the folder's has data at the same path.
-func (d *Store) isOtherUsers(f supervisor.Files, name string) bool {
-	project := filepath.Base(filepath.Dir(f.Folder))
-	home := filepath.Join(d.opts.Folder, sharedFolder, project, name)
-	return pathExists(home) && !haveSameOwner(f.Folder, home) && d.hasSeveralUsers(project)
-}
-
 func haveSameOwner(a, b string) bool {
 	statA, _ := rights.Lstat(a)
 	statB, err := rights.Lstat(b)
@@ -67,7 +60,7 @@ func haveSameOwner(a, b string) bool {
 // new path is from a time when it was declared, and so gives way.
 func (p releasePath) moveWritten(s *sharedPath, isNew bool) error {
 	h, u := p.h, p.u
-	baseline := h.store.scans.loadBaseline(p.release)
+	baseline := h.scans.loadBaseline(p.release)
 	seeds := sharedState{seeded: u.Seeded}
 	st, err := s.dir.Stat(".")
 	if err != nil || baseline == nil || fileType(s.dir, s.name) != fileType(s.homeDir, s.homeName) {
@@ -101,7 +94,7 @@ func (p releasePath) moveWritten(s *sharedPath, isNew bool) error {
 		}
 		setAside := rights.Remove
 		if homeHasData {
-			setAside = h.store.leftovers.setAsideFunc(p.release.Folder)
+			setAside = h.leftovers.setAsideFunc(p.release.Folder)
 		}
 		if err := h.makeHomeParents(u, rel, int(st.Uid), int(st.Gid)); err != nil {
 			return err
@@ -112,7 +105,7 @@ func (p releasePath) moveWritten(s *sharedPath, isNew bool) error {
 
 // forgetRemoved follows an app that has deleted or renamed a kept path, and thereby only its link. links are those in the folder. Neither a
 // build that empties its output folder nor a release that was refused means to take data away.
-func (h *handoverManager) forgetRemoved(u *usage, f *supervisor.Files, links map[string]string) (hasRenamed bool, err error) {
+func (h *Handovers) forgetRemoved(u *usage, f *supervisor.Files, links map[string]string) (hasRenamed bool, err error) {
 	folder := filepath.Base(f.Folder)
 	isRefused := !slices.Contains(h.listActive(u), folder) && slices.Index(u.Unscanned, folder) == len(u.Unscanned)-1
 	for _, name := range slices.Clone(f.Shared) {
@@ -127,7 +120,7 @@ func (h *handoverManager) forgetRemoved(u *usage, f *supervisor.Files, links map
 		err = moveToLink(home, f.Folder, links)
 		hasRenamed = hasRenamed || !pathExists(home)
 		if err == nil && pathExists(home) {
-			_, err = h.store.leftovers.moveInWith(moveWithJournals, home, f.Folder, name)
+			_, err = h.leftovers.moveInWith(moveWithJournals, home, f.Folder, name)
 		}
 		if err != nil {
 			return hasRenamed, err
@@ -148,14 +141,14 @@ func moveToLink(home, folder string, links map[string]string) error {
 }
 
 // followRotation is called before a new file replaces a home. The app may have renamed the old one, as to orders-january.csv.
-func (h *handoverManager) followRotation(u *usage, f supervisor.Files, name string) error {
+func (h *Handovers) followRotation(u *usage, f supervisor.Files, name string) error {
 	if h.mirrored[h.homePath(u, name)] || !u.isUndeclared(name) {
 		return nil
 	}
-	return moveToLink(h.homePath(u, name), f.Folder, h.store.scans.scan(f).Links)
+	return moveToLink(h.homePath(u, name), f.Folder, h.scans.scan(f).Links)
 }
 
-func (h *handoverManager) unlinkEverywhere(u *usage, name string) {
+func (h *Handovers) unlinkEverywhere(u *usage, name string) {
 	u.Kept = withoutPath(u.Kept, name)
 	maps.DeleteFunc(u.Deployed, func(rel string, _ deployedVersion) bool { return spec.Within(rel, name) })
 	for i, f := range u.Folders {

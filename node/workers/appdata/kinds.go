@@ -21,34 +21,34 @@ import (
 )
 
 // ClassifyData returns the kind of each of these paths of a spec.DataMap, in an app's project.
-func (d *Store) ClassifyData(app spec.App, paths []string) map[string]api.FileKind {
+func (inv *Inventory) ClassifyData(app spec.App, paths []string) map[string]api.FileKind {
 	project := foldername.Of(app.Bundle.Project)
 	kinds := make(map[string]api.FileKind)
 	if len(paths) == 0 {
 		return kinds
 	}
-	state := d.readShared(project)
+	state := inv.readShared(project)
 	for _, name := range paths {
 		rel, isInHome := strings.CutPrefix(name, spec.FoundInHome+"/")
 		if isInHome {
-			kinds[name] = datascan.Classify(d.userHome(project), rel, datascan.NewHomeBaseline())
+			kinds[name] = datascan.Classify(inv.userHome(project), rel, datascan.NewHomeBaseline())
 			continue
 		}
-		kinds[name] = d.classifyKept(d.SharedDir(app), strings.TrimPrefix(name, spec.FoundInRelease+"/"), state)
+		kinds[name] = inv.classifyKept(inv.SharedDir(app), strings.TrimPrefix(name, spec.FoundInRelease+"/"), state)
 	}
 	return kinds
 }
 
 // classifyKept looks in the release folders first, where data is until it has moved to the shared folder dir.
-func (d *Store) classifyKept(dir, name string, state sharedState) api.FileKind {
+func (inv *Inventory) classifyKept(dir, name string, state sharedState) api.FileKind {
 	for _, f := range state.writable {
 		rel, _ := findUnshared(f.Folder, name)
-		baseline := d.scans.loadBaseline(f)
+		baseline := inv.scans.loadBaseline(f)
 		if rel != "" && baseline != nil && datascan.HasData(f.Folder, rel, baseline) {
 			return datascan.Classify(f.Folder, rel, baseline)
 		}
 	}
-	return datascan.Classify(dir, name, d.scans.describeKept(filepath.Base(dir), state))
+	return datascan.Classify(dir, name, inv.scans.describeKept(filepath.Base(dir), state))
 }
 
 var dataVariableRE = regexp.MustCompile(`(^|_)(UPLOADS?|MEDIA|STORAGE|DATA|FILES|DB|DATABASE|SQLITE)` +
@@ -74,22 +74,22 @@ func FindNamedData(app spec.App) string {
 }
 
 // ListData returns the data that a release's workers see, by path of a spec.DataMap, and an empty folder that they have made for it.
-func (d *Store) ListData(f supervisor.Files) (kinds map[string]api.FileKind, emptyFolder string) {
+func (inv *Inventory) ListData(f supervisor.Files) (kinds map[string]api.FileKind, emptyFolder string) {
 	project := filepath.Base(filepath.Dir(f.Folder))
-	state, found := d.readShared(project), d.scans.scan(f)
+	state, found := inv.readShared(project), inv.scans.scan(f)
 	kinds = make(map[string]api.FileKind)
 	for _, rel := range found.Data[:min(len(found.Data), spec.MaxShared)] {
-		kinds[spec.FoundInRelease+"/"+rel] = datascan.Classify(f.Folder, rel, d.scans.loadBaseline(f))
+		kinds[spec.FoundInRelease+"/"+rel] = datascan.Classify(f.Folder, rel, inv.scans.loadBaseline(f))
 	}
 
-	dir, kept := filepath.Join(d.opts.Folder, sharedFolder, project), d.scans.describeKept(project, state)
+	dir, kept := filepath.Join(inv.opts.Folder, sharedFolder, project), inv.scans.describeKept(project, state)
 	for _, rel := range state.kept {
 		if len(kinds) < spec.MaxShared && datascan.HasData(dir, rel, kept) {
 			kinds[spec.FoundInRelease+"/"+rel] = datascan.Classify(dir, rel, kept)
 		}
 	}
 
-	if found.EmptyFolder == "" || d.isDeployed(f.Bundle, found.EmptyFolder) {
+	if found.EmptyFolder == "" || inv.isDeployed(f.Bundle, found.EmptyFolder) {
 		return kinds, ""
 	}
 	emptyFolder = spec.FoundInRelease + "/" + found.EmptyFolder
@@ -100,14 +100,14 @@ func (d *Store) ListData(f supervisor.Files) (kinds map[string]api.FileKind, emp
 }
 
 // IsUsedBy reports whether a release's start has written a path of a spec.DataMap, in its first worker or since some time.
-func (d *Store) IsUsedBy(f supervisor.Files, name string, since time.Time) bool {
+func (inv *Inventory) IsUsedBy(f supervisor.Files, name string, since time.Time) bool {
 	rel := strings.TrimPrefix(name, spec.FoundInRelease+"/")
-	for started := range d.scans.loadStart(f.Folder).Times {
+	for started := range inv.scans.loadStart(f.Folder).Times {
 		if spec.Within(started, rel) {
 			return true
 		}
 	}
 
 	isBefore := func(_ string, mtime time.Time) bool { return mtime.Before(since) }
-	return backup.HasData(filepath.Join(d.opts.Folder, sharedFolder, filepath.Base(filepath.Dir(f.Folder))), rel, isBefore)
+	return backup.HasData(filepath.Join(inv.opts.Folder, sharedFolder, filepath.Base(filepath.Dir(f.Folder))), rel, isBefore)
 }

@@ -33,7 +33,7 @@ const (
 const maxPathWarnings = 16
 
 type leftoverStore struct {
-	store *Store
+	layout *Layout
 
 	mu            sync.Mutex // guards the fields below, which feed the warnings
 	superseded    []string   // paths of recently preserved versions
@@ -47,9 +47,9 @@ func (l *leftoverStore) moveIn(from, folder, rel string) (string, error) {
 }
 
 func (l *leftoverStore) moveInWith(move func(from, to string) error, from, folder, rel string) (string, error) {
-	to := filepath.Join(l.store.ParallelPath(folder, leftoverFolder), rel)
+	to := filepath.Join(l.layout.ParallelPath(folder, leftoverFolder), rel)
 	for n := 2; pathExists(to); n++ {
-		to = filepath.Join(fmt.Sprint(l.store.ParallelPath(folder, leftoverFolder), "-", n), rel)
+		to = filepath.Join(fmt.Sprint(l.layout.ParallelPath(folder, leftoverFolder), "-", n), rel)
 	}
 	parent, err := rights.OpenFolder(filepath.Dir(to), 0o700) // earlier leftovers may contain an app's symlinks
 	if err != nil {
@@ -62,7 +62,7 @@ func (l *leftoverStore) moveInWith(move func(from, to string) error, from, folde
 // setAsideFunc returns a function that preserves a shared file before the version from the release folder replaces it.
 func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) error {
 	return func(sharedFile string) error {
-		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.store.ParallelPath(folder, sharedFolder))+"/")
+		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.layout.ParallelPath(folder, sharedFolder))+"/")
 		to, err := l.moveIn(sharedFile, folder+supersededSuffix, rel)
 		if err == nil {
 			l.recordSuperseded(to)
@@ -72,7 +72,7 @@ func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) erro
 }
 
 func (l *leftoverStore) recordSuperseded(path string) {
-	l.store.log.Warn("a shared path had two versions; keeping a copy of the replaced one", "path", path)
+	l.layout.log.Warn("a shared path had two versions; keeping a copy of the replaced one", "path", path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.superseded = slices.DeleteFunc(l.superseded, isGone); len(l.superseded) < maxPathWarnings {
@@ -88,7 +88,7 @@ func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath s
 		if !hasEntry(s.dir, name) {
 			return nil
 		}
-		isWritten := l.store.newWrittenFunc(f)
+		isWritten := l.layout.newWrittenFunc(f)
 		return walkFiles(s.dir, []string{name}, "", func(found string, mtime time.Time) error {
 			if rel := linkPath + strings.TrimPrefix(found, name); isWritten(rel, mtime) {
 				to, err := l.moveIn(filepath.Join(s.dir.Path(), found), f.Folder+supersededSuffix, rel)
@@ -104,14 +104,14 @@ func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath s
 
 // saveWrittenFiles moves app-written files out of a release folder that is about to be removed.
 func (l *leftoverStore) saveWrittenFiles(f supervisor.Files) error {
-	files, err := l.store.listWritten(f, f.Folder+RetiredSuffix)
+	files, err := l.layout.listWritten(f, f.Folder+RetiredSuffix)
 	for _, rel := range files {
 		_, moveErr := l.moveIn(filepath.Join(f.Folder+RetiredSuffix, rel), f.Folder, rel)
 		err = errors.Join(err, moveErr)
 	}
 	if len(files) > 0 {
-		l.store.log.Info("files that an app wrote into a former release are kept", "path",
-			l.store.ParallelPath(f.Folder, leftoverFolder),
+		l.layout.log.Info("files that an app wrote into a former release are kept", "path",
+			l.layout.ParallelPath(f.Folder, leftoverFolder),
 			"count", len(files))
 	}
 	return err
@@ -124,7 +124,7 @@ func moveSafely(from, to string) error {
 
 // pruneOldest removes the oldest leftovers beyond maxLeftoverBytes, but only after a status warning. The newest always stays.
 func (l *leftoverStore) pruneOldest() {
-	dirs, _ := filepath.Glob(filepath.Join(l.store.opts.Folder, leftoverFolder, "*", "*"))
+	dirs, _ := filepath.Glob(filepath.Join(l.layout.opts.Folder, leftoverFolder, "*", "*"))
 	mtimes := make(map[string]time.Time)
 	for _, dir := range dirs {
 		if info, err := os.Lstat(dir); err == nil {
@@ -144,7 +144,7 @@ func (l *leftoverStore) pruneOldest() {
 		} else if !warned || sum == 0 || sum+size <= maxLeftoverBytes {
 			sum += size
 		} else {
-			l.store.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
+			l.layout.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
 			_ = os.RemoveAll(dir) // the next round tries again
 		}
 	}
@@ -169,15 +169,15 @@ func (l *leftoverStore) listWarnings() (out []api.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, path := range slices.DeleteFunc(slices.Clone(l.superseded), isGone) {
-		out = append(out, findings.SharedConflict.New(findings.Subject(l.store.opts.Node), path))
+		out = append(out, findings.SharedConflict.New(findings.Subject(l.layout.opts.Node), path))
 	}
 	if l.hasSuperseded && len(l.superseded) == 0 {
-		out = append(out, findings.SharedVersions.New(findings.Subject(l.store.opts.Node),
-			filepath.Join(l.store.opts.Folder, leftoverFolder, "*", "*"+supersededSuffix+"*")))
+		out = append(out, findings.SharedVersions.New(findings.Subject(l.layout.opts.Node),
+			filepath.Join(l.layout.opts.Folder, leftoverFolder, "*", "*"+supersededSuffix+"*")))
 	}
 	if l.bytes > leftoverWarnBytes {
-		out = append(out, findings.LeftoversFull.New(findings.Subject(l.store.opts.Node), l.bytes>>20, maxLeftoverBytes>>20,
-			filepath.Join(l.store.opts.Folder, leftoverFolder)))
+		out = append(out, findings.LeftoversFull.New(findings.Subject(l.layout.opts.Node), l.bytes>>20, maxLeftoverBytes>>20,
+			filepath.Join(l.layout.opts.Folder, leftoverFolder)))
 	}
 	return out
 }

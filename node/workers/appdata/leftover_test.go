@@ -25,14 +25,14 @@ func TestLimitOfLeftFilesSparesSharedData(t *testing.T) {
 		}
 		files = append(files, file)
 	}
-	if d.leftovers.pruneOldest(); !pathExists(files[1]) || len(d.Warnings()) != 2 {
+	if d.Handovers.leftovers.pruneOldest(); !pathExists(files[1]) || len(d.Warnings()) != 2 {
 		t.Fatalf("files were removed before a warning: %v", d.Warnings())
 	}
-	if d.leftovers.pruneOldest(); !pathExists(files[0]) || pathExists(files[1]) || !pathExists(files[2]) {
+	if d.Handovers.leftovers.pruneOldest(); !pathExists(files[0]) || pathExists(files[1]) || !pathExists(files[2]) {
 		t.Errorf("only the large file should be gone: %v %v %v", pathExists(files[0]), pathExists(files[1]), pathExists(files[2]))
 	}
 	expectSetAside(t, d, "1.jpg", "picture")
-	restarted := &leftoverStore{store: d}
+	restarted := &leftoverStore{layout: d.Layout}
 	if restarted.pruneOldest(); len(restarted.listWarnings()) != 1 {
 		t.Errorf("after a restart the warnings are %v", restarted.listWarnings())
 	}

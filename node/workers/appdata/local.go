@@ -43,21 +43,21 @@ func (l *localFiles) add(place, root, rel string) {
 }
 
 // listLocal returns those of a project's kept paths that have no data.
-func (d *Store) listLocal(project string, state sharedState) []string {
-	dir, baseline := filepath.Join(d.opts.Folder, sharedFolder, project), d.scans.describeKept(project, state)
+func (inv *Inventory) listLocal(project string, state sharedState) []string {
+	dir, baseline := filepath.Join(inv.opts.Folder, sharedFolder, project), inv.scans.describeKept(project, state)
 	return slices.DeleteFunc(slices.Clone(state.kept), func(name string) bool {
 		return isDeclared(state.last, name) || datascan.HasData(dir, name, baseline)
 	})
 }
 
 // HasLocalFiles reports whether the last WrittenPaths has seen logs or the like of a project.
-func (d *Store) HasLocalFiles(project string) bool {
-	all := d.scans.local.Load()
+func (inv *Inventory) HasLocalFiles(project string) bool {
+	all := inv.local.Load()
 	return all != nil && (*all)[project].bytes > 0
 }
 
-func (d *Store) listLocalWarnings() (warnings []api.Warning) {
-	all := d.scans.local.Load()
+func (inv *Inventory) listLocalWarnings() (warnings []api.Warning) {
+	all := inv.local.Load()
 	if all == nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (d *Store) listLocalWarnings() (warnings []api.Warning) {
 		largest := slices.MaxFunc(slices.Sorted(maps.Keys(local.sizes)), func(a, b string) int {
 			return cmp.Compare(local.sizes[a], local.sizes[b])
 		})
-		warnings = append(warnings, findings.LargeLogs.New(findings.Subject(d.opts.Node), project, local.bytes>>20,
+		warnings = append(warnings, findings.LargeLogs.New(findings.Subject(inv.opts.Node), project, local.bytes>>20,
 			spec.DescribePaths([]string{largest})))
 	}
 	return warnings

@@ -19,9 +19,9 @@ import (
 type writtenFunc func(rel string, mtime time.Time) bool
 
 // newWrittenFunc returns the writtenFunc for a release folder. If the deployed files are no longer known, every file counts as written.
-func (d *Store) newWrittenFunc(f supervisor.Files) writtenFunc {
+func (l *Layout) newWrittenFunc(f supervisor.Files) writtenFunc {
 	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
-	deployed, _ := d.chunks.ModTimes(name, d.ParallelPath(f.Folder, ManifestsFolder))
+	deployed, _ := l.chunks.ModTimes(name, l.ParallelPath(f.Folder, ManifestsFolder))
 	return func(rel string, mtime time.Time) bool {
 		deployedAt, known := deployed[rel]
 		return (!known || deployedAt != mtime.UnixMilli()) && !datascan.IsSecretFile(mtime)
@@ -29,13 +29,13 @@ func (d *Store) newWrittenFunc(f supervisor.Files) writtenFunc {
 }
 
 // listWritten returns the files that the app has written into a release folder, currently located at dir.
-func (d *Store) listWritten(f supervisor.Files, dir string) (out []string, err error) {
+func (l *Layout) listWritten(f supervisor.Files, dir string) (out []string, err error) {
 	parent, err := rights.OpenFolder(filepath.Dir(dir), 0)
 	if err != nil {
 		return nil, err
 	}
 	defer parent.Close()
-	isWritten := d.newWrittenFunc(f)
+	isWritten := l.newWrittenFunc(f)
 	err = walkFiles(parent, []string{filepath.Base(dir)}, "", func(found string, mtime time.Time) error {
 		if _, rel, _ := strings.Cut(found, "/"); isWritten(rel, mtime) {
 			out = append(out, rel)
@@ -81,19 +81,3 @@ func walkSubfolder(parent *rights.Folder, name, prefix string, visit func(string
 func modTime(s unix.Stat_t) time.Time { return time.Unix(s.Mtim.Unix()) }
 
 const maxLostPaths = 5
-
-// listLostPaths returns, for a deploy's warning, some of the old release's data that is neither shared with the next nor can be kept.
-func (d *Store) listLostPaths(old supervisor.Files, shared []string) []string {
-	old.Shared = slices.Concat(old.Shared, shared)
-	found := d.scans.scan(old)
-	keepable, lost := splitKeepable(found.Data, old)
-	for _, name := range keepable {
-		if strings.HasSuffix(old.Folder, managerSuffix) || d.isOtherUsers(old, name) {
-			lost = append(lost, name)
-		}
-	}
-	if found.IsPartial {
-		lost = slices.Insert(lost, 0, "files that could not be searched")
-	}
-	return lost[:min(len(lost), maxLostPaths)]
-}

@@ -16,7 +16,7 @@ import (
 // the new file is hard-linked to the home, for backups and other apps. Switching releases does not depend on this.
 
 // watchShared starts watching a project's shared files for saves. The caller holds mu.
-func (h *handoverManager) watchShared(u *usage) {
+func (h *Handovers) watchShared(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
 			rel, err := resolveParents(f.Folder, name)
@@ -33,14 +33,14 @@ func (h *handoverManager) watchShared(u *usage) {
 				h.watched[path], err = f.Folder, h.watcher.Add(filepath.Dir(path))
 			}
 			if err != nil {
-				h.store.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends",
+				h.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends",
 					"err", err)
 			}
 		}
 	}
 }
 
-func (h *handoverManager) mirrorSaves(watcher *filewatch.Watcher) {
+func (h *Handovers) mirrorSaves(watcher *filewatch.Watcher) {
 	for e := range watcher.Events {
 		h.mu.Lock()
 		if folder := h.watched[e.Name]; folder != "" && e.Has(fsnotify.Create) {
@@ -51,7 +51,7 @@ func (h *handoverManager) mirrorSaves(watcher *filewatch.Watcher) {
 }
 
 // mirrorProject hard-links saved files to their homes. It skips a file saved by two releases: syncToShared keeps both versions.
-func (h *handoverManager) mirrorProject(u *usage) {
+func (h *Handovers) mirrorProject(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
 			rel, mode := findUnshared(f.Folder, name)
@@ -87,8 +87,7 @@ func linkIntoHome(s *sharedPath, from *rights.Folder, name, newName string) erro
 }
 
 // Close stops watching shared files.
-func (d *Store) Close() (err error) {
-	h := d.handovers
+func (h *Handovers) Close() (err error) {
 	h.mu.Lock()
 	watcher := h.watcher
 	h.watched = nil

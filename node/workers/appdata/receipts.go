@@ -21,20 +21,20 @@ import (
 
 const anyFolder = "any" // the receipt of a project that has no files to lose
 
-func (d *Store) locateReceipt(project string) string {
-	return filepath.Join(d.opts.Folder, "receipts", foldername.Of(project))
+func (inv *Inventory) locateReceipt(project string) string {
+	return filepath.Join(inv.opts.Folder, "receipts", foldername.Of(project))
 }
 
 // identifySharedFolder includes the birth time, because a new folder often gets the inode of a deleted one.
-func (d *Store) identifySharedFolder(project string) string {
+func (inv *Inventory) identifySharedFolder(project string) string {
 	var st unix.Statx_t
-	dir := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
+	dir := filepath.Join(inv.opts.Folder, sharedFolder, foldername.Of(project))
 	_ = unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_BTIME, &st) // an absent folder gives zeros
 	return fmt.Sprint(st.Ino, st.Btime.Sec, st.Btime.Nsec)
 }
 
-func (d *Store) readReceipt(project string) string {
-	text, _ := os.ReadFile(d.locateReceipt(project)) // absent on a new disk
+func (inv *Inventory) readReceipt(project string) string {
+	text, _ := os.ReadFile(inv.locateReceipt(project)) // absent on a new disk
 	return string(text)
 }
 
@@ -44,46 +44,46 @@ func SelectValuable(paths []string) []string {
 }
 
 // IsCommon reports whether this server has what any other had at a path: it is on a network disk, or a .env file.
-func (d *Store) IsCommon(project, path string) bool {
-	home := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project), path)
+func (inv *Inventory) IsCommon(project, path string) bool {
+	home := filepath.Join(inv.opts.Folder, sharedFolder, foldername.Of(project), path)
 	hasEnvFile := spec.IsEnvFile(path) && pathExists(home)
 	return hasEnvFile || datascan.IsOnNetworkDisk(home)
 }
 
 // findVanished returns the recorded paths that are not among the present ones, unless the app has deleted them. It renews the receipt.
-func (d *Store) findVanished(project string, present []string) (vanished []string) {
-	c := d.opts.Config()
-	receipt := d.readReceipt(project)
-	folder := d.identifySharedFolder(project)
+func (inv *Inventory) findVanished(project string, present []string) (vanished []string) {
+	c := inv.opts.Config()
+	receipt := inv.readReceipt(project)
+	folder := inv.identifySharedFolder(project)
 	if receipt != folder && receipt != anyFolder && c.UsesFolder(project) {
-		vanished = slices.DeleteFunc(SelectValuable(c.Data[project][d.opts.Node]), spec.Bundle{SharedPaths: present}.Overlaps)
+		vanished = slices.DeleteFunc(SelectValuable(c.Data[project][inv.opts.Node]), spec.Bundle{SharedPaths: present}.Overlaps)
 	}
 	if len(present) == 0 {
 		folder = anyFolder
 	}
 	needsReceipt := receipt != "" || len(present) > 0
 	if len(vanished) == 0 && receipt != folder && needsReceipt {
-		file := d.locateReceipt(project)
+		file := inv.locateReceipt(project)
 		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), wholefile.Write(file, []byte(folder), 0o600))
 		if err != nil {
-			d.log.Debug("the receipt for shared files is not written yet", "err", err)
+			inv.log.Debug("the receipt for shared files is not written yet", "err", err)
 		}
 	}
 	return vanished
 }
 
 // FindVanished returns the paths that this server has lost, as long as the cluster still records them under its name.
-func (d *Store) FindVanished(project string) spec.MissingData {
-	lost := spec.MissingData{Project: project, Node: d.opts.Node, IsEmptied: true}
-	if len(d.opts.Config().Data[project][lost.Node]) > 0 && d.readReceipt(project) != d.identifySharedFolder(project) {
-		present, _, _ := d.scanProject(project, d.listProjects()[project])
-		lost.Paths = d.findVanished(project, present)
+func (inv *Inventory) FindVanished(project string) spec.MissingData {
+	lost := spec.MissingData{Project: project, Node: inv.opts.Node, IsEmptied: true}
+	if len(inv.opts.Config().Data[project][lost.Node]) > 0 && inv.readReceipt(project) != inv.identifySharedFolder(project) {
+		present, _, _ := inv.scanProject(project, inv.listProjects()[project])
+		lost.Paths = inv.findVanished(project, present)
 	}
 	return lost
 }
 
 // recreateHomes gives a release's links their folders again after the shared folder was emptied. An app cannot create them through a link.
-func (h *handoverManager) recreateHomes(u *usage, account supervisor.Account) error {
+func (h *Handovers) recreateHomes(u *usage, account supervisor.Account) error {
 	f, root := u.findFolder(account.Files.Folder), h.homePath(u, "")
 	if f == nil || len(f.Shared) == 0 || hasEntries(root) {
 		return nil

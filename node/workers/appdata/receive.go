@@ -26,24 +26,24 @@ const incomingFolder = "incoming"
 const maxListedConflicts = 1000
 
 // ReceiveData merges an archive of SendData into this server's data. Of two files that differ, one goes to the leftovers for good.
-func (d *Store) ReceiveData(in api.DataMove, archive io.Reader) (out api.DataMoveResult, _ error) {
-	if !d.restoreMu.TryLock() {
+func (t *Transfers) ReceiveData(in api.DataMove, archive io.Reader) (out api.DataMoveResult, _ error) {
+	if !t.restoreMu.TryLock() {
 		return out, api.Errorf(api.CodeConflict, "wait for its end", "another move or restore is under way")
 	}
-	defer d.restoreMu.Unlock()
-	project, staging := foldername.Of(in.Bundle.Project), filepath.Join(d.opts.Folder, incomingFolder)
-	d.removeStaging(staging)
-	defer d.removeStaging(staging)
+	defer t.restoreMu.Unlock()
+	project, staging := foldername.Of(in.Bundle.Project), filepath.Join(t.opts.Folder, incomingFolder)
+	t.removeStaging(staging)
+	defer t.removeStaging(staging)
 	if err := errors.Join(createFolder(staging, 0o700), CheckDiskSpace(staging, in.Bytes)); err != nil {
 		return out, err
 	}
-	arrived, err := backup.Extract(archive, backup.Destination{Dir: staging, MapOwner: d.mapRestoredOwner,
+	arrived, err := backup.Extract(archive, backup.Destination{Dir: staging, MapOwner: t.mapRestoredOwner,
 		SeededFor: func(string) backup.SeededFunc { return sharedState{}.isSeeded }})
 	if err != nil {
 		return out, err
 	}
-	own, err := d.findMovable(in.Bundle)
-	err = errors.Join(err, d.checkUnused(in.Bundle, own))
+	own, err := t.findMovable(in.Bundle)
+	err = errors.Join(err, t.checkUnused(in.Bundle, own))
 	var names []string
 	for _, p := range arrived.Paths {
 		names = append(names, p.Name)
@@ -51,30 +51,30 @@ func (d *Store) ReceiveData(in api.DataMove, archive io.Reader) (out api.DataMov
 			err = errors.Join(err, fmt.Errorf("store %s: %s", p.Name, p.Reason))
 		}
 		if err == nil && spec.Within(p.Name, spec.FoundInHome) {
-			_, err = d.prepareUserHome(project)
+			_, err = t.prepareUserHome(project)
 		}
 	}
 	if err != nil {
 		return out, err
 	}
-	m := d.newMerger(in, filepath.Join(staging, project), names)
+	m := t.newMerger(in, filepath.Join(staging, project), names)
 	for _, name := range names {
 		err = errors.Join(err, m.mergePath(name))
 	}
 	if in.Prevails && err == nil { // a repeated move must not take the other server's copy for the original
-		err = d.handovers.withProject(project, func(u *usage) error {
+		err = t.handovers.withProject(project, func(u *usage) error {
 			u.Since = in.Since
-			return d.handovers.saveUsage(u)
+			return t.handovers.saveUsage(u)
 		})
 	}
-	defer d.WrittenPaths() // renews OwnData
-	return m.result, errors.Join(err, d.keepImported(project, in.Bundle.Name, arrived.Paths), syncDisk(staging))
+	defer t.WrittenPaths() // renews OwnData
+	return m.result, errors.Join(err, t.keepImported(project, in.Bundle.Name, arrived.Paths), syncDisk(staging))
 }
 
-func (d *Store) removeStaging(dir string) {
+func (t *Transfers) removeStaging(dir string) {
 	err := os.RemoveAll(dir)
 	if err != nil {
-		d.log.Warn("cannot remove the copy of another server's data", "path", dir, "err", err)
+		t.log.Warn("cannot remove the copy of another server's data", "path", dir, "err", err)
 	}
 }
 
@@ -88,22 +88,22 @@ func syncDisk(dir string) error {
 }
 
 type merger struct {
-	store    *Store
-	staging  string // has the arrived files of the project, and its name
-	prevails bool
-	loser    string // the server whose versions are set aside
-	deployed map[string]bundle.PackedFile
-	result   api.DataMoveResult
+	transfers *Transfers
+	staging   string // has the arrived files of the project, and its name
+	prevails  bool
+	loser     string // the server whose versions are set aside
+	deployed  map[string]bundle.PackedFile
+	result    api.DataMoveResult
 }
 
-func (d *Store) newMerger(in api.DataMove, staging string, paths []string) *merger {
-	m := &merger{store: d, staging: staging, prevails: in.Prevails, loser: in.From, deployed: make(map[string]bundle.PackedFile)}
+func (t *Transfers) newMerger(in api.DataMove, staging string, paths []string) *merger {
+	m := &merger{transfers: t, staging: staging, prevails: in.Prevails, loser: in.From, deployed: make(map[string]bundle.PackedFile)}
 	if in.Prevails {
-		m.loser = d.opts.Node
+		m.loser = t.opts.Node
 	}
-	m.result.Folder = filepath.Join(d.opts.Folder, leftoverFolder, filepath.Base(staging),
+	m.result.Folder = filepath.Join(t.opts.Folder, leftoverFolder, filepath.Base(staging),
 		foldername.Of(m.loser)+"-"+formatNow()+supersededSuffix)
-	files, _ := d.selectFiles(in.Bundle.Name, paths) // without the bundle, a deployed file counts as one more version
+	files, _ := t.selectFiles(in.Bundle.Name, paths) // without the bundle, a deployed file counts as one more version
 	for _, f := range files {
 		m.deployed[f.Path] = f
 	}
@@ -111,7 +111,7 @@ func (d *Store) newMerger(in api.DataMove, staging string, paths []string) *merg
 }
 
 func (m *merger) mergePath(name string) error {
-	root, rel := m.store.locateData(filepath.Base(m.staging), name)
+	root, rel := m.transfers.locateData(filepath.Base(m.staging), name)
 	st, err := rights.Lstat(filepath.Join(m.staging, name))
 	if err == nil {
 		err = errors.Join(createFolder(root, traverseOnly), makeFolders(root, path.Dir(rel), int(st.Uid), int(st.Gid)))
@@ -164,7 +164,7 @@ func (m *merger) mergeFolder(name, to string) error {
 }
 
 func (m *merger) setAside(name, version string) error {
-	keptAt, err := m.store.leftovers.moveInWith(moveWithJournals, version, m.result.Folder, name)
+	keptAt, err := m.transfers.leftovers.moveInWith(moveWithJournals, version, m.result.Folder, name)
 	m.result.ConflictCount++
 	if len(m.result.Conflicts) < maxListedConflicts {
 		m.result.Conflicts = append(m.result.Conflicts, api.DataConflict{Path: name, Node: m.loser, KeptAt: keptAt})

@@ -17,7 +17,7 @@ import (
 // releasePath is a shared path in one release folder, whether an app declares it or a scan has found it. Both become links by the same
 // steps. They differ only in which version prevails, and the three link functions below decide that. Callers hold mu.
 type releasePath struct {
-	h       *handoverManager
+	h       *Handovers
 	u       *usage
 	release supervisor.Files
 	name    string // as the usage records it, and as its home is called
@@ -25,7 +25,7 @@ type releasePath struct {
 }
 
 // resolvePath fails if the path leads out of the release folder, as it does when one of its parents is shared.
-func (h *handoverManager) resolvePath(u *usage, f supervisor.Files, name string) (releasePath, error) {
+func (h *Handovers) resolvePath(u *usage, f supervisor.Files, name string) (releasePath, error) {
 	rel, err := resolveParents(f.Folder, name)
 	return releasePath{h: h, u: u, release: f, name: name, rel: rel}, err
 }
@@ -40,14 +40,14 @@ func (p releasePath) edit(fn func(*sharedPath) error) error {
 	return editSharedPath(p.release.Folder, p.rel, p.h.homePath(p.u, p.name), fn)
 }
 
-func (h *handoverManager) makeHomeParents(u *usage, name string, owner, group int) error {
+func (h *Handovers) makeHomeParents(u *usage, name string, owner, group int) error {
 	return makeFolders(h.homePath(u, ""), filepath.Dir(name), owner, group)
 }
 
 // link puts a link in the place of the release's entry. A running app may have written there since the caller's last move, so moveLate,
 // if any, gets the displaced entry. What it leaves of the app's files goes to the leftover folder.
 func (p releasePath) link(s *sharedPath, moveLate func(displaced *sharedPath) error) error {
-	rescue := p.h.store.leftovers.rescueFunc(s, p.release, p.rel)
+	rescue := p.h.leftovers.rescueFunc(s, p.release, p.rel)
 	if moveLate == nil {
 		return s.replaceWithLink(rescue)
 	}
@@ -68,7 +68,7 @@ func (p releasePath) mergeAndLink(s *sharedPath) error {
 			return err
 		}
 	}
-	setAside := p.h.store.leftovers.setAsideFunc(p.release.Folder)
+	setAside := p.h.leftovers.setAsideFunc(p.release.Folder)
 	merge := func(from *sharedPath) error { return from.mergeIntoHome(setAside) }
 	if err := merge(s); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (p releasePath) mergeAndLink(s *sharedPath) error {
 }
 
 // linkInOldFolder links a newly declared path in an old release folder, even if it has no data yet, in case of a rollback.
-func (h *handoverManager) linkInOldFolder(u *usage, f *supervisor.Files, name string) error {
+func (h *Handovers) linkInOldFolder(u *usage, f *supervisor.Files, name string) error {
 	p, err := h.resolvePath(u, *f, name)
 	if err != nil || slices.Contains(f.Shared, name) { // already shared, perhaps through a parent, or outside the release
 		return nil //nolint:nilerr // there is nothing to take
@@ -107,7 +107,7 @@ func (h *handoverManager) linkInOldFolder(u *usage, f *supervisor.Files, name st
 }
 
 // linkInNewFolder links a declared path in a release folder that has not run yet. Deployed files only seed a home that does not exist.
-func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name string, owner, group int) error {
+func (h *Handovers) linkInNewFolder(u *usage, f supervisor.Files, name string, owner, group int) error {
 	p, err := h.resolvePath(u, f, name)
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name str
 }
 
 // linkKept moves what the app has written at a found path to its home, and leaves a link. A new path takes its deployed files along.
-func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, isNew bool) error {
+func (h *Handovers) linkKept(u *usage, f *supervisor.Files, name string, isNew bool) error {
 	st, err := rights.Lstat(f.Folder)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, i
 		err = p.makeParents(owner, group)
 	}
 	if leadsOut || errors.Is(err, unix.ENOTDIR) {
-		h.store.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
+		h.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
 		return nil //nolint:nilerr // the note reports it, and the release can start
 	}
 	err = errors.Join(err, h.makeHomeParents(u, name, owner, group))

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"meshnode/node/portable/bundle"
@@ -21,9 +20,7 @@ const maxNotes = 10
 
 // scanCache scans release folders for data, and remembers what it knows of each until the folder is gone.
 type scanCache struct {
-	store   *Store
-	ownData atomic.Pointer[map[string][]string]   // see Store.OwnData
-	local   atomic.Pointer[map[string]localFiles] // by project
+	layout *Layout
 
 	startMu sync.Mutex // held while a start is recorded
 	mu      sync.Mutex // guards folders
@@ -74,7 +71,7 @@ func (c *scanCache) describeKept(project string, state sharedState) *datascan.Ba
 
 // listScratch returns the paths that the apps of a project want left behind.
 func (c *scanCache) listScratch(project string) (paths []string) {
-	for _, app := range c.store.ListDeployed(c.store.opts.Config()) {
+	for _, app := range c.layout.ListDeployed(c.layout.opts.Config()) {
 		if len(app.ScratchPaths) > 0 && foldername.Of(app.Bundle.Project) == project {
 			paths = append(paths, app.ScratchPaths...)
 		}
@@ -88,7 +85,7 @@ func (c *scanCache) loadDeployed(f supervisor.Files) (baseline *datascan.Baselin
 	if baseline != nil || err != nil {
 		return baseline
 	}
-	times, err := c.store.chunks.ModTimes(name, c.store.ParallelPath(f.Folder, ManifestsFolder))
+	times, err := c.layout.chunks.ModTimes(name, c.layout.ParallelPath(f.Folder, ManifestsFolder))
 	if err != nil {
 		return nil
 	}

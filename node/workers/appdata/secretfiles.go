@@ -20,13 +20,13 @@ import (
 )
 
 // placeSecretFiles gives a worker's release exactly the secret files of its app.
-func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
+func (l *Layout) placeSecretFiles(worker supervisor.Spec) error {
 	if slices.Index(worker.Command, supervisor.Self) == 0 { // a file server reads none, and may share its folder with an app that does
 		return nil
 	}
 	_, files := secrets.SplitFiles(worker.Secrets)
 	folder := worker.Account.Files.Folder
-	for _, name := range listRemovedFiles(d.opts.Config(), worker.App) {
+	for _, name := range listRemovedFiles(l.opts.Config(), worker.App) {
 		_, isWanted := files[name]
 		path := filepath.Join(folder, name)
 		if isWanted || !filepath.IsLocal(name) || !isOurs(rights.Lstat(path)) {
@@ -37,7 +37,7 @@ func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
 		}
 	}
 	for name := range files {
-		if err := d.removeDeployedFile(worker.Account.Files, name); err != nil {
+		if err := l.removeDeployedFile(worker.Account.Files, name); err != nil {
 			return err
 		}
 	}
@@ -59,13 +59,13 @@ func listRemovedFiles(state *spec.Cluster, app string) (names []string) {
 }
 
 // removeDeployedFile lets a secret replace the file of that name in an older release, to which a rollback has returned.
-func (d *Store) removeDeployedFile(release supervisor.Files, name string) error {
+func (l *Layout) removeDeployedFile(release supervisor.Files, name string) error {
 	path := filepath.Join(release.Folder, name)
 	st, err := rights.Lstat(path)
 	if err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || isOurs(st, nil) {
 		return nil //nolint:nilerr // usually there is no such file
 	}
-	if d.newWrittenFunc(release)(name, time.Unix(st.Mtim.Unix())) {
+	if l.newWrittenFunc(release)(name, time.Unix(st.Mtim.Unix())) {
 		return nil
 	}
 	return rights.Remove(path)

@@ -45,40 +45,40 @@ func (m movableData) withoutLocal() movableData {
 }
 
 // locateData returns the folder and the name in it of a path in a project's archive.
-func (d *Store) locateData(project, name string) (root, rel string) {
+func (t *Transfers) locateData(project, name string) (root, rel string) {
 	rel, isInHome := strings.CutPrefix(name, spec.FoundInHome+"/")
 	if isInHome {
-		return d.userHome(project), rel
+		return t.userHome(project), rel
 	}
-	return filepath.Join(d.opts.Folder, sharedFolder, project), name
+	return filepath.Join(t.opts.Folder, sharedFolder, project), name
 }
 
-func (d *Store) findMovable(b spec.Bundle) (m movableData, _ error) {
-	if err := d.keepForExport(foldername.Of(b.Project)); err != nil {
+func (t *Transfers) findMovable(b spec.Bundle) (m movableData, _ error) {
+	if err := t.keepForExport(foldername.Of(b.Project)); err != nil {
 		return m, err
 	}
-	m, err := d.listMovable(b)
+	m, err := t.listMovable(b)
 	return m.withoutLocal(), err
 }
 
 // describeProject adds to a shared folder what is in the home of its project's user, and which paths are local.
-func (d *Store) describeProject(shared backup.Tree, state sharedState) movableData {
+func (t *Transfers) describeProject(shared backup.Tree, state sharedState) movableData {
 	project := filepath.Base(shared.Dir)
-	home := d.scanHome(project)
-	shared.Local = d.listLocal(project, state)
+	home := t.scanHome(project)
+	shared.Local = t.listLocal(project, state)
 	return movableData{shared: shared, inHome: home.ListKept(), localInHome: home.Local, since: state.since}
 }
 
 // listMovable sees only what is in the shared folder, or in the home of the project's user.
-func (d *Store) listMovable(b spec.Bundle) (m movableData, _ error) {
+func (t *Transfers) listMovable(b spec.Bundle) (m movableData, _ error) {
 	project := foldername.Of(b.Project)
-	unmounted := d.findUnmounted(project, b.SharedPaths)
+	unmounted := t.findUnmounted(project, b.SharedPaths)
 	if len(unmounted) > 0 {
 		return m, api.Errorf(api.CodeConflict, "mount it", "the disk of %s is not mounted", spec.DescribePaths(unmounted))
 	}
-	state, dir := d.readShared(project), filepath.Join(d.opts.Folder, sharedFolder, project)
+	state, dir := t.readShared(project), filepath.Join(t.opts.Folder, sharedFolder, project)
 	found := slices.DeleteFunc(slices.Clone(state.kept), func(name string) bool { return isDeclared(state.last, name) })
-	m = d.describeProject(backup.Tree{Dir: dir, Found: found, OnlyPaths: true}, state)
+	m = t.describeProject(backup.Tree{Dir: dir, Found: found, OnlyPaths: true}, state)
 	for _, name := range slices.Concat(b.SharedPaths, found) {
 		if backup.HasData(dir, name, state.isSeeded) && !datascan.IsOnNetworkDisk(filepath.Join(dir, name)) {
 			m.shared.Paths = withPath(m.shared.Paths, name)
@@ -88,13 +88,13 @@ func (d *Store) listMovable(b spec.Bundle) (m movableData, _ error) {
 }
 
 // checkUnused fails if a process on this server may still write to the data.
-func (d *Store) checkUnused(b spec.Bundle, m movableData) error {
+func (t *Transfers) checkUnused(b spec.Bundle, m movableData) error {
 	hasFound := len(m.inHome) > 0 || slices.ContainsFunc(m.shared.Paths, func(name string) bool { return !isInAny(name, b.SharedPaths) })
-	return d.handovers.withProject(foldername.Of(b.Project), func(u *usage) error {
-		for _, f := range d.handovers.listRunning(u) {
+	return t.handovers.withProject(foldername.Of(b.Project), func(u *usage) error {
+		for _, f := range t.handovers.listRunning(u) {
 			if !strings.HasSuffix(f.Folder, managerSuffix) && (hasFound || slices.ContainsFunc(f.Shared, b.Overlaps)) {
 				return api.Errorf(api.CodeConflict, "repeat the command when it has ended", "a process of %s still runs on %s", b.Project,
-					d.opts.Node)
+					t.opts.Node)
 			}
 		}
 		return nil
@@ -102,11 +102,11 @@ func (d *Store) checkUnused(b spec.Bundle, m movableData) error {
 }
 
 // MeasureData counts the files that SendData would send.
-func (d *Store) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
-	m, err := d.findMovable(b)
+func (t *Transfers) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
+	m, err := t.findMovable(b)
 	out := api.DataMoveResult{Since: m.since}
 	for _, name := range m.listPaths() {
-		root, rel := d.locateData(foldername.Of(b.Project), name)
+		root, rel := t.locateData(foldername.Of(b.Project), name)
 		name = filepath.Join(root, rel)
 		if isFolder(name) {
 			name += "/" // follows an operator's link to another disk
@@ -119,9 +119,9 @@ func (d *Store) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
 }
 
 // SendData writes an archive of a project's undeclared data, and of the bundle's shared paths. It ends in a checksum only if it is whole.
-func (d *Store) SendData(b spec.Bundle, out io.Writer) error {
-	m, err := d.findMovable(b)
-	if err = errors.Join(err, d.checkUnused(b, m)); err != nil {
+func (t *Transfers) SendData(b spec.Bundle, out io.Writer) error {
+	m, err := t.findMovable(b)
+	if err = errors.Join(err, t.checkUnused(b, m)); err != nil {
 		return err
 	}
 	var paths []backup.Path
@@ -129,7 +129,7 @@ func (d *Store) SendData(b spec.Bundle, out io.Writer) error {
 		paths = append(paths, backup.Path{Project: foldername.Of(b.Project), Name: name})
 	}
 	w := backup.NewWriter(out)
-	if err := errors.Join(w.DeclarePaths(paths), d.addProject(w, m)); err != nil {
+	if err := errors.Join(w.DeclarePaths(paths), t.addProject(w, m)); err != nil {
 		return err
 	}
 	if len(w.Summary.Missing) > 0 {
@@ -139,28 +139,28 @@ func (d *Store) SendData(b spec.Bundle, out io.Writer) error {
 }
 
 // ClearData moves the data that SendData has sent to the leftovers, so that no worker starts with an outdated copy.
-func (d *Store) ClearData(b spec.Bundle) (api.DataMoveResult, error) {
-	m, err := d.findMovable(b)
-	if err = errors.Join(err, d.checkUnused(b, m)); err != nil {
+func (t *Transfers) ClearData(b spec.Bundle) (api.DataMoveResult, error) {
+	m, err := t.findMovable(b)
+	if err = errors.Join(err, t.checkUnused(b, m)); err != nil {
 		return api.DataMoveResult{}, err
 	}
 	project := foldername.Of(b.Project)
-	folder := filepath.Join(d.opts.Folder, leftoverFolder, project, "moved-"+formatNow())
+	folder := filepath.Join(t.opts.Folder, leftoverFolder, project, "moved-"+formatNow())
 	for _, name := range m.listPaths() {
 		if err == nil && !spec.IsEnvFile(name) {
-			err = d.clearPath(filepath.Join(d.locateData(project, name)), folder, name)
+			err = t.clearPath(filepath.Join(t.locateData(project, name)), folder, name)
 		}
 	}
-	defer d.WrittenPaths() // renews OwnData
-	return api.DataMoveResult{Folder: folder}, errors.Join(err, d.handovers.withProject(project, func(u *usage) error {
+	defer t.WrittenPaths() // renews OwnData
+	return api.DataMoveResult{Folder: folder}, errors.Join(err, t.handovers.withProject(project, func(u *usage) error {
 		maps.DeleteFunc(u.Deployed, func(rel string, _ deployedVersion) bool { return isInAny(rel, m.shared.Paths) })
 		u.DeployedFrom, u.Since = "", time.Now().Unix()
-		return d.handovers.saveUsage(u)
+		return t.handovers.saveUsage(u)
 	}))
 }
 
 // clearPath moves a path to the leftovers. Of a folder, an empty one stays, because releases link to it.
-func (d *Store) clearPath(from, folder, name string) error {
+func (t *Transfers) clearPath(from, folder, name string) error {
 	st, err := rights.Lstat(from)
 	wasFolder := isFolder(from)
 	if err != nil {
@@ -170,12 +170,12 @@ func (d *Store) clearPath(from, folder, name string) error {
 		entries, err := rights.Names(from)
 		for _, entry := range entries {
 			if err == nil && entry != "lost+found" {
-				_, err = d.leftovers.moveIn(filepath.Join(from, entry), folder, filepath.Join(name, entry))
+				_, err = t.leftovers.moveIn(filepath.Join(from, entry), folder, filepath.Join(name, entry))
 			}
 		}
 		return err
 	}
-	if _, err := d.leftovers.moveInWith(moveWithJournals, from, folder, name); err != nil || !wasFolder {
+	if _, err := t.leftovers.moveInWith(moveWithJournals, from, folder, name); err != nil || !wasFolder {
 		return err
 	}
 	return makeFolders(filepath.Dir(from), filepath.Base(from), int(st.Uid), int(st.Gid))

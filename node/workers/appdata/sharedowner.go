@@ -26,18 +26,18 @@ type chownPlan struct {
 	clusterIsolated bool
 }
 
-func (d *Store) planChown(folder string, to isolation.User, paths []string) chownPlan {
-	c := chownPlan{dataFolder: d.opts.Folder, dir: filepath.Join(d.opts.Folder, sharedFolder, folder),
-		exemptUIDs: d.listConfiguredUIDs(folder),
+func (acc *Accounts) planChown(folder string, to isolation.User, paths []string) chownPlan {
+	c := chownPlan{dataFolder: acc.opts.Folder, dir: filepath.Join(acc.opts.Folder, sharedFolder, folder),
+		exemptUIDs: acc.listConfiguredUIDs(folder),
 		change:     rights.OwnerChange{From: []uint32{0}, UID: to.UID, GID: to.GID}}
-	c.clusterIsolated = d.opts.Config().Setting(spec.SettingIsolation) == spec.IsolationOn
+	c.clusterIsolated = acc.opts.Config().Setting(spec.SettingIsolation) == spec.IsolationOn
 	// Files of "meshnode", the usual previous user, can also appear later, from a restore or a newly mounted disk.
 	if uid, _, _ := supervisor.LookupOwner(supervisor.Account{User: "meshnode"}); c.clusterIsolated && uid > 0 &&
 		!slices.Contains(c.exemptUIDs, uint32(uid)) {
 		c.change.From = append(c.change.From, uint32(uid))
 	}
-	for _, app := range d.ListDeployed(d.opts.Config()) {
-		if d.SharedDir(app) == c.dir && app.Process.User == "" {
+	for _, app := range acc.ListDeployed(acc.opts.Config()) {
+		if acc.SharedDir(app) == c.dir && app.Process.User == "" {
 			paths = slices.Concat(paths, app.Bundle.SharedPaths)
 		}
 	}

@@ -24,7 +24,7 @@ type sharedPath struct {
 }
 
 // editSharedPath is withSharedPath for operations that may change the home; it first repairs an interrupted move. The caller holds
-// handoverManager.mu, because a move in progress looks the same as an interrupted one.
+// Handovers.mu, because a move in progress looks the same as an interrupted one.
 func editSharedPath(dir, rel, home string, fn func(*sharedPath) error) error {
 	return withSharedPath(dir, rel, home, func(s *sharedPath) error {
 		if err := s.undoPartialMove(); err != nil {

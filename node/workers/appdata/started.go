@@ -26,17 +26,6 @@ type startRecord struct {
 	Times map[string]int64 `json:"times"` // in Unix milliseconds, by path; nil beyond the limit
 }
 
-// RecordStart notes what a worker has written since it was started. It listens, and has had no visitor yet.
-func (d *Store) RecordStart(worker supervisor.Spec, begun time.Time) {
-	if worker.Account.Files.Folder == "" || worker.Account.Embedded != nil {
-		return
-	}
-	err := d.scans.recordStart(worker.App, worker.Account.Files, begun)
-	if err != nil {
-		d.log.Warn("what an app writes at its start is not recorded", "app", worker.App, "err", err)
-	}
-}
-
 func (c *scanCache) recordStart(app string, f supervisor.Files, begun time.Time) error {
 	c.startMu.Lock()
 	defer c.startMu.Unlock()
@@ -85,7 +74,7 @@ func (c *scanCache) loadStart(folder string) (record startRecord) {
 	c.withFolder(folder, func(s *folderScan) {
 		if s.start == nil {
 			s.start = new(startRecord)
-			text, _ := os.ReadFile(c.store.ParallelPath(folder, startedFolder))
+			text, _ := os.ReadFile(c.layout.ParallelPath(folder, startedFolder))
 			_ = json.Unmarshal(text, s.start) // without it, the start is not known
 		}
 		record = *s.start
@@ -99,7 +88,7 @@ func (c *scanCache) saveStart(folder string, record startRecord) error {
 		return err
 	}
 
-	name := c.store.ParallelPath(folder, startedFolder)
+	name := c.layout.ParallelPath(folder, startedFolder)
 	err = os.MkdirAll(filepath.Dir(name), 0o700)
 	if err != nil {
 		return err
@@ -108,9 +97,9 @@ func (c *scanCache) saveStart(folder string, record startRecord) error {
 }
 
 func (c *scanCache) removeOrphanedStarts() {
-	names, _ := filepath.Glob(filepath.Join(c.store.opts.Folder, startedFolder, "*", "*")) // the pattern is valid
+	names, _ := filepath.Glob(filepath.Join(c.layout.opts.Folder, startedFolder, "*", "*")) // the pattern is valid
 	for _, name := range names {
-		if isGone(c.store.ParallelPath(name, ReleasesFolder)) {
+		if isGone(c.layout.ParallelPath(name, ReleasesFolder)) {
 			_ = os.Remove(name) // the next clean-up tries again
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -30,36 +29,31 @@ type Options struct {
 	Config func() *spec.Cluster
 }
 
-// Store keeps the data of deployed apps on this server. It alone changes the folders shared, usage and left.
+// Store keeps the data of deployed apps on this server. It alone changes the folders shared, usage and left. Each of its parts uses only
+// those before it, and it adds the steps around a release's folder.
 type Store struct {
-	opts   Options
-	chunks *bundle.ChunkStore
-	log    hclog.Logger
-
-	handovers *handoverManager // moves shared paths between releases
-	leftovers *leftoverStore   // keeps files that apps wrote into removed releases
-	scans     *scanCache
-	deployed  spec.Selection // cached list of the apps that have bundles
-
-	restoreMu  sync.Mutex // held while data arrives from elsewhere
-	chownLocks sync.Map   // *sync.Mutex by project
+	*Layout
+	*Accounts
+	*Handovers
+	*Inventory
+	*Transfers
 }
 
 // NewStore returns a store that reads each project's record on first use. It needs Close.
 func NewStore(opts Options) *Store {
-	d := &Store{opts: opts, chunks: opts.Chunks, log: opts.Logger.Named("appdata")}
-	d.scans = &scanCache{store: d, folders: make(map[string]*folderScan)}
-	d.leftovers = &leftoverStore{store: d}
-	d.handovers = &handoverManager{store: d, usages: make(map[string]*usage), watched: make(map[string]string),
-		running: make(map[string][]supervisor.Files), mirrored: make(map[string]bool)}
-	return d
+	layout := &Layout{opts: opts, chunks: opts.Chunks, log: opts.Logger.Named("appdata")}
+	accounts := &Accounts{Layout: layout}
+	handovers := newHandovers(accounts)
+	inventory := &Inventory{Accounts: accounts, handovers: handovers, scans: handovers.scans}
+	transfers := &Transfers{Inventory: inventory, leftovers: handovers.leftovers}
+	return &Store{layout, accounts, handovers, inventory, transfers}
 }
 
 // WatchProjects begins to watch the shared files of all projects that have a release here.
 func (d *Store) WatchProjects() {
 	folders, _ := filepath.Glob(filepath.Join(d.opts.Folder, ReleasesFolder, "*", "*"))
 	for _, folder := range folders { // loading a project's record starts the watch
-		d.handovers.logError(d.handovers.withUsage(folder, func(*usage) error { return nil }))
+		d.Handovers.logError(d.Handovers.withUsage(folder, func(*usage) error { return nil }))
 	}
 }
 
@@ -81,7 +75,7 @@ func (d *Store) BeforeUnpack(app spec.App) (out Unpacking, err error) {
 	if err != nil {
 		return out, err
 	}
-	last, err := d.handovers.beginUnpacking(app.Name, dir)
+	last, err := d.Handovers.beginUnpacking(app.Name, dir)
 	if err != nil || last.Folder == "" {
 		return out, err
 	}
@@ -114,16 +108,16 @@ func (d *Store) linkExisting(app spec.App, dir string, owner, group int) error {
 }
 
 // ListNotes returns what the deploy of a release folder should be told about its files.
-func (d *Store) ListNotes(folder string) []string { return d.scans.listNotes(folder) }
+func (d *Store) ListNotes(folder string) []string { return d.Handovers.scans.listNotes(folder) }
 
 // AddUsedFolders adds the release folders that may still have a worker, or that still hold the data of a newly shared path.
 func (d *Store) AddUsedFolders(c *spec.Cluster, folders map[string]bool) {
-	d.handovers.addUsedFolders(c, folders)
+	d.Handovers.addUsedFolders(c, folders)
 }
 
 // BeforeRetire moves the data out of a release folder that is about to be removed.
 func (d *Store) BeforeRetire(dir string) error {
-	h := d.handovers
+	h := d.Handovers
 	return h.withUsage(dir, func(u *usage) error {
 		if slices.Contains(h.listWritable(u), u.findFolder(dir)) {
 			return h.keepAllData(u)
@@ -133,15 +127,17 @@ func (d *Store) BeforeRetire(dir string) error {
 }
 
 // BeforeRemove takes whatever else the app has written out of a retired release folder.
-func (d *Store) BeforeRemove(f supervisor.Files) error { return d.leftovers.saveWrittenFiles(f) }
+func (d *Store) BeforeRemove(f supervisor.Files) error {
+	return d.Handovers.leftovers.saveWrittenFiles(f)
+}
 
 // AfterRemove forgets the release folders that are gone.
-func (d *Store) AfterRemove() { d.scans.forgetRemoved() }
+func (d *Store) AfterRemove() { d.Handovers.scans.forgetRemoved() }
 
 // Warnings reports superseded versions of shared files, a nearly full leftover folder, and large logs.
 func (d *Store) Warnings() []api.Warning {
-	return append(d.leftovers.listWarnings(), d.listLocalWarnings()...)
+	return append(d.Handovers.leftovers.listWarnings(), d.listLocalWarnings()...)
 }
 
 // PruneLeftovers removes the oldest files of former releases beyond the limit.
-func (d *Store) PruneLeftovers() { d.leftovers.pruneOldest() }
+func (d *Store) PruneLeftovers() { d.Handovers.leftovers.pruneOldest() }

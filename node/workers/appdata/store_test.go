@@ -70,7 +70,7 @@ func TestAppDirOfAWorker(t *testing.T) {
 	if name != "api2/db" {
 		t.Errorf("got %q for a path beside the app, want it unchanged", name)
 	}
-	files := d.handovers.workerFiles(supervisor.Spec{Dir: d.ReleaseDir(app) + "/apps/api"})
+	files := d.Handovers.workerFiles(supervisor.Spec{Dir: d.ReleaseDir(app) + "/apps/api"})
 	if files.AppDir != "apps/api" {
 		t.Errorf("got %+v for a worker in apps/api", files)
 	}

@@ -55,7 +55,7 @@ func (u *usage) findFolder(folder string) *supervisor.Files {
 }
 
 // loadUsage returns the usage of the project that owns a release folder, reading it on first use. The caller holds mu.
-func (h *handoverManager) loadUsage(folder string) (*usage, error) {
+func (h *Handovers) loadUsage(folder string) (*usage, error) {
 	project := filepath.Base(filepath.Dir(folder))
 	if u := h.usages[project]; u != nil {
 		return u, nil
@@ -63,7 +63,7 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 	u := &usage{Last: make(map[string]supervisor.Files), project: project}
 	text, err := os.ReadFile(h.usageFile(u))
 	if errors.Is(err, fs.ErrNotExist) {
-		h.inferUsage(u, h.store.opts.Config())
+		h.inferUsage(u, h.opts.Config())
 	} else if err = errors.Join(err, json.Unmarshal(text, u)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", h.usageFile(u), err)
 	}
@@ -90,11 +90,11 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 
 // inferUsage reconstructs the usage for folders from older meshnode versions, which kept none and linked shared paths while unpacking. This
 // version always saves the usage before unpacking.
-func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
-	for name, app := range h.store.ListDeployed(c) {
-		current, _ := c.For(app, h.store.opts.Node)
+func (h *Handovers) inferUsage(u *usage, c *spec.Cluster) {
+	for name, app := range h.ListDeployed(c) {
+		current, _ := c.For(app, h.opts.Node)
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
-			f := h.store.Files(past.App)
+			f := h.Files(past.App)
 			if filepath.Base(filepath.Dir(f.Folder)) != u.project || !pathExists(f.Folder) {
 				continue
 			}
@@ -102,17 +102,17 @@ func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
 				u.Folders = append(u.Folders, f)
 			}
 			if past.Refused == "" && past.App.Release <= current.Release {
-				u.Last[name] = h.store.Files(past.App)
+				u.Last[name] = h.Files(past.App)
 			}
 		}
 	}
 }
 
-func (h *handoverManager) usageFile(u *usage) string {
-	return filepath.Join(h.store.opts.Folder, usageFolder, u.project)
+func (h *Handovers) usageFile(u *usage) string {
+	return filepath.Join(h.opts.Folder, usageFolder, u.project)
 }
 
-func (h *handoverManager) saveUsage(u *usage) error {
+func (h *Handovers) saveUsage(u *usage) error {
 	text, err := json.Marshal(u)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(h.usageFile(u)), 0o700)
@@ -124,7 +124,7 @@ func (h *handoverManager) saveUsage(u *usage) error {
 }
 
 // withUsage calls fn under mu with the usage of the project that owns a release folder.
-func (h *handoverManager) withUsage(folder string, fn func(*usage) error) error {
+func (h *Handovers) withUsage(folder string, fn func(*usage) error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	u, err := h.loadUsage(folder)
@@ -135,7 +135,7 @@ func (h *handoverManager) withUsage(folder string, fn func(*usage) error) error 
 }
 
 // beginUnpacking forgets removed folders, so that a new one of the same name does not count as linked. It returns the app's last folder.
-func (h *handoverManager) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
+func (h *Handovers) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
 	err = h.withUsage(folder, func(u *usage) error {
 		u.Folders = slices.DeleteFunc(u.Folders, func(f supervisor.Files) bool { return !pathExists(f.Folder) })
 		maps.DeleteFunc(u.Last, func(_ string, f supervisor.Files) bool { return u.findFolder(f.Folder) == nil })
@@ -150,7 +150,7 @@ func (h *handoverManager) beginUnpacking(app, folder string) (last supervisor.Fi
 }
 
 // addUsedFolders adds the folders that may still have a worker, or that still hold the data of a newly shared path.
-func (h *handoverManager) addUsedFolders(c *spec.Cluster, folders map[string]bool) {
+func (h *Handovers) addUsedFolders(c *spec.Cluster, folders map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, runs := range h.running {
@@ -170,6 +170,6 @@ func (h *handoverManager) addUsedFolders(c *spec.Cluster, folders map[string]boo
 }
 
 // withProject is withUsage by the name of the project's folder.
-func (h *handoverManager) withProject(project string, fn func(*usage) error) error {
-	return h.withUsage(filepath.Join(h.store.opts.Folder, ReleasesFolder, project, "any"), fn)
+func (h *Handovers) withProject(project string, fn func(*usage) error) error {
+	return h.withUsage(filepath.Join(h.opts.Folder, ReleasesFolder, project, "any"), fn)
 }

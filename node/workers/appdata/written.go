@@ -4,6 +4,8 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"meshnode/node/host/rights"
@@ -20,12 +22,12 @@ import (
 const maxSeeded = 20_000
 
 // recordSeeded records the files under paths that are unchanged copies from release f. The caller holds mu.
-func (h *handoverManager) recordSeeded(u *usage, f supervisor.Files, paths ...string) {
+func (h *Handovers) recordSeeded(u *usage, f supervisor.Files, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
-	deployed, _ := h.store.chunks.ModTimes(name, h.store.ParallelPath(f.Folder, ManifestsFolder))
+	deployed, _ := h.chunks.ModTimes(name, h.ParallelPath(f.Folder, ManifestsFolder))
 	seeded := make(map[string]int64)
 	maps.Copy(seeded, u.Seeded)
 	for rel, mtime := range deployed {
@@ -39,14 +41,24 @@ func (h *handoverManager) recordSeeded(u *usage, f supervisor.Files, paths ...st
 }
 
 // forgetDroppedSeeds reclassifies seeded files that a new release lacks as app data, because no deploy would restore them.
-func (h *handoverManager) forgetDroppedSeeds(u *usage, f supervisor.Files) {
+func (h *Handovers) forgetDroppedSeeds(u *usage, f supervisor.Files) {
 	if len(u.Seeded) == 0 {
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle)
-	deployed, _ := h.store.chunks.ModTimes(name, h.store.ParallelPath(f.Folder, ManifestsFolder))
+	deployed, _ := h.chunks.ModTimes(name, h.ParallelPath(f.Folder, ManifestsFolder))
 	u.Seeded = maps.Clone(u.Seeded) // callers of readShared may still hold the old map
 	maps.DeleteFunc(u.Seeded, func(rel string, _ int64) bool { _, has := deployed[rel]; return !has })
+}
+
+// Inventory says what the apps have written on this server, and what follows from that. It moves no data.
+type Inventory struct {
+	*Accounts
+	handovers *Handovers
+	scans     *scanCache
+
+	ownData atomic.Pointer[map[string][]string]   // see OwnData
+	local   atomic.Pointer[map[string]localFiles] // by project
 }
 
 type sharedState struct {
@@ -64,8 +76,8 @@ func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
 	return known && deployed == mtime.UnixMilli()
 }
 
-func (d *Store) readShared(projectFolder string) (s sharedState) {
-	h := d.handovers
+func (inv *Inventory) readShared(projectFolder string) (s sharedState) {
+	h := inv.handovers
 	h.logError(h.withProject(projectFolder, func(u *usage) error {
 		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last), kept: u.Kept, since: u.Since, deployed: maps.Clone(u.Deployed)}
 		for _, f := range h.listWritable(u) {
@@ -82,10 +94,10 @@ func (d *Store) readShared(projectFolder string) (s sharedState) {
 }
 
 // hasUnsharedData reports whether an app's last release folder has written data at path that has yet to move to the shared folder.
-func (d *Store) hasUnsharedData(state sharedState, path string) bool {
+func (inv *Inventory) hasUnsharedData(state sharedState, path string) bool {
 	for _, f := range state.last {
 		if rel, _ := findUnshared(f.Folder, path); rel != "" {
-			isWritten := d.newWrittenFunc(f)
+			isWritten := inv.newWrittenFunc(f)
 			if backup.HasData(f.Folder, rel, func(rel string, mtime time.Time) bool { return !isWritten(rel, mtime) }) {
 				return true
 			}
@@ -96,12 +108,12 @@ func (d *Store) hasUnsharedData(state sharedState, path string) bool {
 
 // WrittenPaths returns this server's part of a spec.DataMap: the shared paths with files that did not come from a release, and the
 // undeclared data. It never returns nil.
-func (d *Store) WrittenPaths() map[string][]string {
+func (inv *Inventory) WrittenPaths() map[string][]string {
 	written, own, local := make(map[string][]string), make(map[string][]string), make(map[string]localFiles)
-	for project, declared := range d.listProjects() {
+	for project, declared := range inv.listProjects() {
 		var paths, data []string
-		paths, data, local[project] = d.scanProject(project, declared)
-		paths = append(paths, d.findVanished(project, paths)...) // they count until their loss is recorded
+		paths, data, local[project] = inv.scanProject(project, declared)
+		paths = append(paths, inv.findVanished(project, paths)...) // they count until their loss is recorded
 		if len(paths) > 0 {
 			written[project] = paths[:min(len(paths), spec.MaxShared)]
 		}
@@ -109,19 +121,19 @@ func (d *Store) WrittenPaths() map[string][]string {
 			own[project] = data
 		}
 	}
-	d.scans.ownData.Store(&own)
-	d.scans.local.Store(&local)
+	inv.ownData.Store(&own)
+	inv.local.Store(&local)
 	return written
 }
 
 // scanProject returns a project's part of WrittenPaths and of OwnData.
-func (d *Store) scanProject(project string, declared []string) (written, own []string, local localFiles) {
+func (inv *Inventory) scanProject(project string, declared []string) (written, own []string, local localFiles) {
 	folder := foldername.Of(project)
-	state := d.readShared(folder)
-	dir := filepath.Join(d.opts.Folder, sharedFolder, folder)
-	seeds := d.scans.describeKept(folder, state)
-	found, local := d.listFound(project, state, seeds)
-	written = append(d.listWrittenShared(project, state, declared), found...)
+	state := inv.readShared(folder)
+	dir := filepath.Join(inv.opts.Folder, sharedFolder, folder)
+	seeds := inv.scans.describeKept(folder, state)
+	found, local := inv.listFound(project, state, seeds)
+	written = append(inv.listWrittenShared(project, state, declared), found...)
 	written = written[:min(len(written), spec.MaxShared)]
 	for _, path := range written {
 		if spec.IsFound(path) || (!spec.IsEnvFile(path) && datascan.HasData(dir, path, seeds)) {
@@ -132,8 +144,8 @@ func (d *Store) scanProject(project string, declared []string) (written, own []s
 }
 
 // OwnData returns the last result of WrittenPaths, without the shared paths that hold only caches or logs, or are on a network disk.
-func (d *Store) OwnData() map[string][]string {
-	own := d.scans.ownData.Load()
+func (inv *Inventory) OwnData() map[string][]string {
+	own := inv.ownData.Load()
 	if own == nil {
 		return nil
 	}
@@ -146,39 +158,24 @@ func MayWriteData(app spec.App) bool {
 	return len(app.Bundle.SharedPaths) > 0 || isDeployedProgram
 }
 
-// isStaticProject reports whether a project has apps, and none of their releases has run a program that could write data.
-func (d *Store) isStaticProject(folder string) (hasApps bool) {
-	c := d.opts.Config()
-	for name, app := range d.ListDeployed(c) {
-		if foldername.Of(app.Bundle.Project) != folder {
-			continue
-		}
-		if !app.IsFileServer() || slices.ContainsFunc(c.History[name], func(past spec.Past) bool { return !past.App.IsFileServer() }) {
-			return false
-		}
-		hasApps = true
-	}
-	return hasApps
-}
-
 // listProjects returns the projects that may have data here, with the shared paths that they declare or are known to have data in.
-func (d *Store) listProjects() map[string][]string {
-	c, projects := d.opts.Config(), make(map[string][]string)
-	for _, name := range d.SharedFolders() { // includes deleted projects whose folder name is the project name
+func (inv *Inventory) listProjects() map[string][]string {
+	c, projects := inv.opts.Config(), make(map[string][]string)
+	for _, name := range inv.SharedFolders() { // includes deleted projects whose folder name is the project name
 		if name == foldername.Of(name) && spec.ValidateName(name) == nil {
 			projects[name] = nil
 		}
 	}
 	for project, servers := range c.Data {
-		projects[project] = slices.DeleteFunc(slices.Clone(servers[d.opts.Node]), spec.IsFound)
+		projects[project] = slices.DeleteFunc(slices.Clone(servers[inv.opts.Node]), spec.IsFound)
 	}
-	for _, app := range d.ListDeployed(c) {
+	for _, app := range inv.ListDeployed(c) {
 		if MayWriteData(app) {
 			projects[app.Bundle.Project] = append(projects[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}
 	}
 	// A project may have been deleted before its data was recorded.
-	names, _ := rights.Names(filepath.Join(d.opts.Folder, ReleasesFolder))
+	names, _ := rights.Names(filepath.Join(inv.opts.Folder, ReleasesFolder))
 	for _, name := range names {
 		_, hasSource := c.Sources[name]
 		if projects[name] == nil && hasSource && len(c.AppsOf(name)) == 0 {
@@ -188,16 +185,16 @@ func (d *Store) listProjects() map[string][]string {
 	return projects
 }
 
-func (d *Store) listWrittenShared(project string, state sharedState, paths []string) []string {
-	dir, unmounted := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project)), d.findUnmounted(foldername.Of(project), paths)
+func (inv *Inventory) listWrittenShared(project string, state sharedState, paths []string) []string {
+	dir, unmounted := filepath.Join(inv.opts.Folder, sharedFolder, foldername.Of(project)), inv.findUnmounted(foldername.Of(project), paths)
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(slices.Concat(paths, state.paths)))), func(path string) bool {
-		isOffline := slices.Contains(unmounted, path) && slices.Contains(d.opts.Config().Data[project][d.opts.Node], path)
-		return !isOffline && !backup.HasData(dir, path, state.isSeeded) && !d.hasUnsharedData(state, path)
+		isOffline := slices.Contains(unmounted, path) && slices.Contains(inv.opts.Config().Data[project][inv.opts.Node], path)
+		return !isOffline && !backup.HasData(dir, path, state.isSeeded) && !inv.hasUnsharedData(state, path)
 	})
 }
 
 // listFound returns a project's undeclared data and its local files, whether they are kept already or still in a release folder.
-func (d *Store) listFound(project string, state sharedState, seeds *datascan.Baseline) (found []string, local localFiles) {
+func (inv *Inventory) listFound(project string, state sharedState, seeds *datascan.Baseline) (found []string, local localFiles) {
 	folder := foldername.Of(project)
 	local = localFiles{sizes: make(map[string]int64), budget: maxMeasuredFiles}
 	add := func(place, root string, scanned datascan.Result) {
@@ -212,9 +209,9 @@ func (d *Store) listFound(project string, state sharedState, seeds *datascan.Bas
 		}
 	}
 
-	add(spec.FoundInHome, d.userHome(folder), d.scanHome(folder))
+	add(spec.FoundInHome, inv.userHome(folder), inv.scanHome(folder))
 
-	dir := filepath.Join(d.opts.Folder, sharedFolder, folder)
+	dir := filepath.Join(inv.opts.Folder, sharedFolder, folder)
 	for _, path := range state.kept {
 		switch {
 		case len(found) >= spec.MaxShared:
@@ -226,33 +223,44 @@ func (d *Store) listFound(project string, state sharedState, seeds *datascan.Bas
 	}
 
 	for _, f := range state.writable {
-		add(spec.FoundInRelease, f.Folder, d.scans.scan(f))
+		add(spec.FoundInRelease, f.Folder, inv.scans.scan(f))
 	}
 	slices.Sort(found)
 	return found, local
 }
 
-func (d *Store) scanHome(folder string) datascan.Result {
-	if d.userHome(folder) == "" {
+func (inv *Inventory) scanHome(folder string) datascan.Result {
+	if inv.userHome(folder) == "" {
 		return datascan.Result{}
 	}
-	return datascan.Scan(d.userHome(folder), datascan.NewHomeBaseline())
+	return datascan.Scan(inv.userHome(folder), datascan.NewHomeBaseline())
 }
 
 // FindEmptyDataFolder returns a folder that an app has made for its data and not filled yet, as a path of a spec.DataMap, or "".
-func (d *Store) FindEmptyDataFolder(app spec.App) string {
-	folder := d.scans.scan(d.Files(app)).EmptyFolder
-	if folder != "" && !d.isDeployed(app.Bundle.Name, folder) {
+func (inv *Inventory) FindEmptyDataFolder(app spec.App) string {
+	folder := inv.scans.scan(inv.Files(app)).EmptyFolder
+	if folder != "" && !inv.isDeployed(app.Bundle.Name, folder) {
 		return spec.FoundInRelease + "/" + folder
 	}
-	folder = d.scanHome(foldername.Of(app.Bundle.Project)).EmptyFolder
+	folder = inv.scanHome(foldername.Of(app.Bundle.Project)).EmptyFolder
 	if folder == "" {
 		return ""
 	}
 	return spec.FoundInHome + "/" + folder
 }
 
-func (d *Store) isDeployed(bundleName, rel string) bool {
-	files, _ := d.selectFiles(bundleName, []string{rel}) // in doubt, the app has made it
-	return len(files) > 0
+// listLostPaths returns, for a deploy's warning, some of the old release's data that is neither shared with the next nor can be kept.
+func (inv *Inventory) listLostPaths(old supervisor.Files, shared []string) []string {
+	old.Shared = slices.Concat(old.Shared, shared)
+	found := inv.scans.scan(old)
+	keepable, lost := splitKeepable(found.Data, old)
+	for _, name := range keepable {
+		if strings.HasSuffix(old.Folder, managerSuffix) || inv.isOtherUsers(old, name) {
+			lost = append(lost, name)
+		}
+	}
+	if found.IsPartial {
+		lost = slices.Insert(lost, 0, "files that could not be searched")
+	}
+	return lost[:min(len(lost), maxLostPaths)]
 }
