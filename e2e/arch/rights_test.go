@@ -37,6 +37,7 @@ var fileCallExceptions = map[string]string{
 	"node/workers/appdata/receive.go":        "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/disks.go":          "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/receipts.go":       "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/started.go":        "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/usage.go":          "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/sharedpath.go":     "the folder that all shared paths are in",
 	"node/workers/appdata/store.go":          "the folder that all releases of a project are in",

@@ -45,10 +45,7 @@ func deployVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			f := &deployFlags{request: release.Request{Options: appfile.NewFlags(fs)}, changeFlags: declareStarting(fs),
 				file: declareFile(fs, "").declareSwitchEnv(fs)}
-			fs.Func("build", "`command` build command to run in the project's folder", func(command string) error {
-				f.request.Build = &command
-				return nil
-			})
+			f.declareStateFlags(fs)
 			fs.Func("canary", "`n` try the release on n servers, or on a share of connections like 10%, until meshnode promote",
 				f.parseCanary)
 			fs.Func("shared", "`path` a file or folder to keep across releases; repeatable", func(path string) error {
@@ -61,7 +58,6 @@ func deployVerb() verb {
 				return spec.ValidateShared(path)
 			})
 			f.declareBuildFlags(fs)
-			f.declareStateFlags(fs)
 			f.declareSchedules(fs)
 			f.declarePreview(fs)
 			f.declareLeaveFiles(fs)
@@ -132,6 +128,10 @@ func (f *deployFlags) declareStateFlags(fs *flag.FlagSet) {
 }
 
 func (f *deployFlags) declareBuildFlags(fs *flag.FlagSet) {
+	fs.Func("build", "`command` build command to run in the project's folder", func(command string) error {
+		f.request.Build = &command
+		return nil
+	})
 	fs.Func("build-on", "`place` where to install and build: server, here, or auto (a server, unless the folder is ready to run)",
 		func(value string) error {
 			f.request.BuildOn = cmp.Or(value, release.BuildAuto)

@@ -31,7 +31,8 @@ func (l *Leader) manageVoters(ctx context.Context, s *store.Store) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { l.wakeOnMemberChange(ctx, wake) })
-	loop := &quorum.Loop{Raft: &holdingRaft{Store: s, leader: l}, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.listCandidates(s) },
+	raft := &holdingRaft{Store: s, leader: l, postponed: make(map[string]time.Time)}
+	loop := &quorum.Loop{Raft: raft, LeaderID: l.cluster.ID, Members: raft.listMembers,
 		IsTemporary: mesh.IsTemporary, Wake: wake, Logger: l.log.Named("quorum"), Metrics: l.opts.Metrics}
 	loop.Run(ctx)
 }

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,21 +22,31 @@ type holdingRaft struct {
 
 	reports    map[string]api.LocalStatus
 	gatheredAt time.Time
+	postponed  map[string]time.Time // until when a new server is left out, by ID
 }
 
 // maxReportAge lets servers that join together share one scan.
 const maxReportAge = time.Second
 
-// AddServer fails if an app cannot be held yet, and the next round tries again.
+const postponement = 3 * time.Second
+
+// AddServer fails if an app cannot be held yet, as during its deploy.
 func (r *holdingRaft) AddServer(ctx context.Context, server quorum.Server) error {
 	isKnown := slices.ContainsFunc(r.Servers(), func(other quorum.Server) bool { return other.ID == server.ID })
 	if !isKnown {
 		err := r.holdApps(ctx, server)
 		if err != nil {
+			r.postponed[server.ID] = time.Now().Add(postponement)
 			return err
 		}
 	}
 	return r.Store.AddServer(ctx, server)
+}
+
+// listMembers leaves out a server that has to wait, so that it holds up no other change.
+func (r *holdingRaft) listMembers() []quorum.Member {
+	maps.DeleteFunc(r.postponed, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	return slices.DeleteFunc(r.leader.listCandidates(r.Store), func(m quorum.Member) bool { return !r.postponed[m.ID].IsZero() })
 }
 
 func (r *holdingRaft) holdApps(ctx context.Context, joining quorum.Server) error {
@@ -78,7 +89,8 @@ func (r *holdingRaft) listServers(app spec.App, reports map[string]api.LocalStat
 	names := slices.Sorted(slices.Values(r.leader.cluster.PermanentNames()))
 	return slices.DeleteFunc(names, func(name string) bool {
 		report, isUp := reports[name]
-		return isUp && ((report.Member.NoWorkers && !report.Member.Drained) || !report.Member.MayRun(app))
+		neverHasWorkers := report.Member.NoWorkers && !report.Member.Drained
+		return isUp && (neverHasWorkers || !report.Member.MayRun(app))
 	})
 }
 

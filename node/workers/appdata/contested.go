@@ -42,7 +42,7 @@ func (inv *Inventory) FindContested(next spec.Bundle, paths []string) (contested
 		}
 
 		base, isKnown := bases[f.Path]
-		isHidden := inv.wasHidden(project, f.Path, state)
+		isHidden := base.IsData && inv.wasPassedOver(project, f.Path)
 		if isKnown && base.ID == f.ID() && !isHidden {
 			continue
 		}
@@ -92,15 +92,6 @@ func (inv *Inventory) findWritten(project string, state sharedState, rel string)
 		return ""
 	}
 	return dir
-}
-
-// wasHidden reports whether the app's version has prevailed over a release's without being asked for, as in a rollback.
-func (inv *Inventory) wasHidden(project, rel string, state sharedState) bool {
-	if !state.deployed[rel].IsData {
-		return false
-	}
-	folders, _ := filepath.Glob(filepath.Join(inv.opts.Folder, leftoverFolder, project, "*"+unusedSuffix)) // the pattern is valid
-	return slices.ContainsFunc(folders, func(folder string) bool { return pathExists(filepath.Join(folder, rel)) })
 }
 
 func isDatabase(root, rel string) bool {

@@ -14,7 +14,6 @@ import (
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle"
-	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
 	"meshnode/store/spec"
@@ -151,8 +150,9 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 	var other string
 	side := up.h.findPreferred(up.u.project, f.Path)
 	prefersRelease := side == spec.SideRelease && !isDatabase(up.h.homePath(up.u, ""), f.Path)
+	isOverdue := prefersRelease && old.IsData && up.h.wasPassedOver(up.u.project, f.Path)
 	switch {
-	case err != nil, next.Sum == old.Sum && !(prefersRelease && old.IsData):
+	case err != nil, next.Sum == old.Sum && !isOverdue:
 	case hasSum(home, next.Sum): // the operator has copied the app's file into the project
 		next.IsData = !datascan.IsCode(f.Path) && !isInAny(f.Path, up.u.Restored) && !prefersRelease
 	case up.isAsDeployed(f.Path, old), !pathExists(home) && !isInDatabaseFolder(up.h.homePath(up.u, ""), f.Path):
@@ -274,15 +274,4 @@ func sumFile(name string) (bundle.Name, error) {
 	sum := sha256.New()
 	_, err = io.Copy(sum, file)
 	return bundle.Name(sum.Sum(nil)), err
-}
-
-// findPreferred returns whose version of a project's file the operator wants, or "". The newest app has the latest answers.
-func (l *Layout) findPreferred(project, rel string) spec.Side {
-	var newest spec.App
-	for _, app := range l.ListDeployed(l.opts.Config()) {
-		if foldername.Of(app.Bundle.Project) == project && app.FindPreferred(rel) != "" && app.Modified >= newest.Modified {
-			newest = app
-		}
-	}
-	return newest.FindPreferred(rel)
 }

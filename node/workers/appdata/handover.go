@@ -246,6 +246,7 @@ func (h *Handovers) switchFolder(u *usage, worker supervisor.Spec) error {
 		next.Shared = slices.Clone(next.Shared)
 		u.Folders = append(u.Folders, next)
 		h.forgetDroppedSeeds(u, next)
+		h.scans.withFolder(next.Folder, func(s *folderScan) { s.isUnvisited = true })
 	}
 	hasNewLinks := isNewFolder && len(next.Shared) > 0
 	if err := h.saveUsage(u); err != nil && hasNewLinks { // fatal only if new links would go unrecorded
@@ -356,12 +357,12 @@ func (h *Handovers) RequestMove(app spec.App) {
 	}))
 }
 
-// RecordStart notes what a worker has written since it was started. It listens, and has had no visitor yet.
-func (h *Handovers) RecordStart(worker supervisor.Spec, begun time.Time) {
+// RecordStart notes what a worker has written between its beginning and the time when it listened.
+func (h *Handovers) RecordStart(worker supervisor.Spec, begun, listened time.Time) {
 	if worker.Account.Files.Folder == "" || worker.Account.Embedded != nil {
 		return
 	}
-	err := h.scans.recordStart(worker.App, worker.Account.Files, begun)
+	err := h.scans.recordStart(worker.App, worker.Account.Files, period{begun, listened})
 	if err != nil {
 		h.log.Warn("what an app writes at its start is not recorded", "app", worker.App, "err", err)
 	}

@@ -217,6 +217,9 @@ func (h *Handovers) keepDataOf(u *usage, f *supervisor.Files, scan scanFunc) err
 	err = h.keepPaths(u, f, data)
 
 	local, _ := splitKeepable(found.Local, *f)
+	local = slices.DeleteFunc(local, func(name string) bool { // the app would rename the link
+		return datascan.IsTemporary(name) && hasWriter(filepath.Join(f.Folder, name))
+	})
 	room := max(0, maxLocalPaths-len(f.Shared))
 	h.logError(h.keepPaths(u, f, local[:min(len(local), room)])) // no log stops a release, and a later scan tries again
 	return err

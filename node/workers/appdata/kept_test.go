@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"meshnode/node/portable/api"
 )
@@ -83,6 +84,29 @@ func TestDeployedFilesBesideDataFollowTheRelease(t *testing.T) {
 	second.expectNote("data/a.html: the release's version is used, and the app's is ", "app")
 	second.exit() // it was refused
 	first.expect("data/prices", "1", "data/both", "app", "data/gone", "1", "data/new/a", "")
+}
+
+func TestReleaseRunsItsOwnProgram(t *testing.T) {
+	d := openUnwatched(t)
+	first := unpackShop(t, d, nil, "server.js", "1").start()
+	d.RecordStart(first.worker, time.Now(), time.Now())
+	first.write("plugins/tax.js", "app", "plugins/own.js", "app")
+	unpackShop(t, d, nil, "server.js", "2", "plugins/tax.js", "release").start().expect("plugins/tax.js", "release", "plugins/own.js", "app")
+}
+
+func TestCodeOfVisitorsIsKeptInAFolderWithoutARecord(t *testing.T) {
+	d := openUnwatched(t)
+	first := unpackShop(t, d, nil, "server.js", "1").start().write("xq/built.js", "start", "themes/ann.css", "visitor")
+	begun := time.Now().Add(-time.Hour)
+	if err := os.Chtimes(first.path("xq/built.js"), begun, begun); err != nil {
+		t.Fatal(err)
+	}
+
+	d = NewStore(d.opts)
+	t.Cleanup(func() { _ = d.Close() })
+	d.Adopted(first.worker)
+	d.RecordStart(first.worker, begun, begun.Add(time.Second))
+	unpackShop(t, d, nil, "server.js", "2").start().expect("xq/built.js", "", "themes/ann.css", "visitor")
 }
 
 func TestEmptyFileYieldsToOneThatAReleaseAdds(t *testing.T) {

@@ -31,6 +31,9 @@ func (h *Handovers) listLinks(u *usage, f supervisor.Files) (links []string) {
 		name := queue[0]
 		switch {
 		case h.isOtherUsers(f, name):
+		case baseline.HasProgram(name) && !isInAny(name, f.Shared):
+			h.scans.addNote(f.Folder, "the release has a program %s, so it does not see the one that the app has written, %s", name,
+				h.homePath(u, name))
 		case !baseline.HasPrograms(name) || isInAny(name, f.Shared):
 			links = append(links, name)
 		default:

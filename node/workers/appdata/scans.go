@@ -30,12 +30,13 @@ type scanCache struct {
 type scanFunc func(dir string, b *datascan.Baseline) datascan.Result
 
 type folderScan struct {
-	baseline  *datascan.Baseline
-	start     *startRecord
-	paths     []string
-	scannedAt time.Time
-	notes     []string
-	moreNotes int
+	baseline    *datascan.Baseline
+	start       *startRecord
+	isUnvisited bool // it is new, and no worker has listened there
+	paths       []string
+	scannedAt   time.Time
+	notes       []string
+	moreNotes   int
 }
 
 func (c *scanCache) withFolder(folder string, fn func(*folderScan)) {

@@ -24,23 +24,37 @@ const (
 type startRecord struct {
 	Apps  []string         `json:"apps"`
 	Times map[string]int64 `json:"times"` // in Unix milliseconds, by path; nil beyond the limit
+	// IsLate is set for a folder that had visitors before the record began. Only the times of its files tell which start wrote them.
+	IsLate bool `json:"late,omitzero"`
 }
 
-func (c *scanCache) recordStart(app string, f supervisor.Files, begun time.Time) error {
+// period is the time that a worker took to start.
+type period struct{ begun, listened time.Time }
+
+// contains allows for the coarse clock of file times.
+func (p period) contains(milliseconds int64) bool {
+	const tick = 10
+	return milliseconds >= p.begun.UnixMilli()-tick && milliseconds <= p.listened.UnixMilli()
+}
+
+func (c *scanCache) recordStart(app string, f supervisor.Files, start period) error {
 	c.startMu.Lock()
 	defer c.startMu.Unlock()
 
 	baseline, old := c.loadBaseline(f), c.loadStart(f.Folder)
-	isFirst := !slices.Contains(old.Apps, app)
 	if baseline == nil || (old.Times == nil && len(old.Apps) > 0) {
 		return nil
 	}
+	var isUnvisited bool
+	c.withFolder(f.Folder, func(s *folderScan) { isUnvisited, s.isUnvisited = s.isUnvisited, false })
 
-	next := startRecord{Apps: old.Apps, Times: renewTimes(f.Folder, old.Times, begun)}
-	if isFirst { // later, the other workers' visitors write too
-		next.Apps = append(slices.Clone(old.Apps), app)
+	next := startRecord{Apps: withPath(old.Apps, app), Times: renewTimes(f.Folder, old.Times, start), IsLate: old.IsLate}
+	if len(old.Apps) == 0 {
+		next.IsLate = !isUnvisited
+	}
+	if next.IsLate || !slices.Contains(old.Apps, app) { // during a later start, the other workers' visitors write too
 		for rel, mtime := range datascan.ListStarted(f.Folder, baseline) {
-			if len(old.Apps) == 0 || mtime >= begun.UnixMilli() {
+			if isUnvisited || start.contains(mtime) {
 				next.Times[rel] = mtime
 			}
 		}
@@ -48,7 +62,7 @@ func (c *scanCache) recordStart(app string, f supervisor.Files, begun time.Time)
 	if len(next.Times) > maxStartedFiles {
 		next.Times = nil
 	}
-	if !isFirst && maps.Equal(old.Times, next.Times) {
+	if len(old.Apps) == len(next.Apps) && maps.Equal(old.Times, next.Times) {
 		return nil
 	}
 
@@ -57,11 +71,11 @@ func (c *scanCache) recordStart(app string, f supervisor.Files, begun time.Time)
 }
 
 // renewTimes follows a start that has written its files again.
-func renewTimes(folder string, times map[string]int64, begun time.Time) map[string]int64 {
+func renewTimes(folder string, times map[string]int64, start period) map[string]int64 {
 	renewed := make(map[string]int64, len(times))
 	for rel, mtime := range times {
 		st, err := rights.Lstat(filepath.Join(folder, rel))
-		if err == nil && !modTime(st).Before(begun) {
+		if err == nil && start.contains(modTime(st).UnixMilli()) {
 			mtime = modTime(st).UnixMilli()
 		}
 		renewed[rel] = mtime

@@ -45,10 +45,10 @@ func (p healthCheck) run(dead <-chan struct{}) {
 		outlive(time.Duration(float64(d)*(1+jitter*(2*rand.Float64()-1))), dead, func() {})
 		return !isClosed(dead)
 	}
+	if files := p.sup.o.Files; files != nil && p.hasListened() {
+		files.RecordStart(p.spec, p.started, p.started.Add(p.loadRecord().TimeToListen))
+	}
 	if !p.loadRecord().Ready {
-		if files := p.sup.o.Files; files != nil && p.hasListened() {
-			files.RecordStart(p.spec, p.started)
-		}
 		if p.Channel != nil && p.spec.Account.Files.Folder != "" {
 			_ = p.Channel.Look() // so that the leader finds the timers of its start; later pings ask too
 		}

@@ -115,8 +115,8 @@ type FileTracker interface {
 	BeforeStart(Spec) error
 	// Adopted is called in place of BeforeStart for a process of the node's former run.
 	Adopted(Spec)
-	// RecordStart is called when a process that began then listens, and has had no request yet.
-	RecordStart(Spec, time.Time)
+	// RecordStart is called when a process listens, before its first request, and again if it is adopted.
+	RecordStart(worker Spec, begun, listened time.Time)
 	// AfterExit is called when a process has ended, before the slot shows it, or could not be started after BeforeStart.
 	AfterExit(Spec)
 }

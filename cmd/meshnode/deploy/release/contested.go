@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -15,16 +14,22 @@ import (
 )
 
 // maxNamedFiles is the number of files that a refusal names one by one.
-const maxNamedFiles = 5
+const maxNamedFiles = 20
 
 // settleContested stops once for each file that both the app and this release have changed, and stores the answers with the apps.
 func (b *builder) settleContested(ctx context.Context, apps []spec.App) error {
-	if !b.id.cluster.Level.Supports(feature.FileRules) {
+	isSupported := b.id.cluster.Level.Supports(feature.FileRules)
+	if !isSupported && len(b.Prefers) > 0 {
+		return api.Errorf(api.CodeOutdated, "upgrade all servers first: meshnode server upgrade",
+			"nothing was changed: not every server knows -prefer-app and -prefer-release")
+	}
+	if !isSupported {
 		return nil
 	}
 
 	var answers spec.App
-	for _, app := range slices.SortedFunc(slices.Values(b.siblings), func(a, b spec.App) int { return cmp.Compare(a.Modified, b.Modified) }) {
+	byAge := func(a, b spec.App) int { return cmp.Compare(a.Modified, b.Modified) }
+	for _, app := range slices.SortedFunc(slices.Values(b.siblings), byAge) {
 		answers.Prefers = withAnswers(answers.Prefers, app.Prefers)
 	}
 	answers.Prefers = withAnswers(answers.Prefers, b.Prefers)
@@ -46,14 +51,12 @@ func (b *builder) settleContested(ctx context.Context, apps []spec.App) error {
 	return nil
 }
 
-// withAnswers lets an answer for a folder replace the earlier ones for its files.
 func withAnswers(old, newer map[string]spec.Side) map[string]spec.Side {
 	if len(newer) == 0 {
 		return old
 	}
 
 	all := maps.Collect(maps.All(old))
-	maps.DeleteFunc(all, func(name string, _ spec.Side) bool { return spec.App{Prefers: newer}.FindPreferred(name) != "" })
 	maps.Copy(all, newer)
 	return all
 }
@@ -62,7 +65,8 @@ func withAnswers(old, newer map[string]spec.Side) map[string]spec.Side {
 func (b *builder) findContested(ctx context.Context, apps []spec.App) ([]string, error) {
 	next := findApp(apps, project.MainApp(apps)).Bundle
 	i := slices.IndexFunc(b.siblings, func(app spec.App) bool { return !app.Bundle.IsZero() && !app.IsFileServer() })
-	if i < 0 || next.IsZero() || next.Name == b.siblings[i].Bundle.Name || b.DryRun || b.IsPreview {
+	hasNewFiles := i >= 0 && !next.IsZero() && next.Name != b.siblings[i].Bundle.Name
+	if !hasNewFiles || b.DryRun || b.IsPreview {
 		return nil, nil
 	}
 	return api.Ask(ctx, b.Client, api.OpContested, next, b.siblings[i].Name)
@@ -74,38 +78,25 @@ func (b *builder) askWhoWins(contested []string) (map[string]spec.Side, error) {
 	}
 
 	problem := "the app and this release have both changed " + spec.DescribePaths(contested)
-	paths := joinIntoFolders(contested)
 	for _, side := range []spec.Side{spec.SideApp, spec.SideRelease} {
 		if b.Confirm == nil || b.isCI() || !b.Confirm(problem+". Use the "+string(side)+"'s version, now and later?") {
 			continue
 		}
 
 		answers := make(map[string]spec.Side)
-		for _, name := range paths {
+		for _, name := range contested {
 			answers[name] = side
 		}
 		return answers, nil
 	}
 
+	paths := contested[:min(len(contested), maxNamedFiles)]
 	remedy := "to keep the app's version, add " + formatFlags("-prefer-app", paths) + "; to use the release's, add " +
 		formatFlags("-prefer-release", paths)
+	if len(contested) > len(paths) {
+		remedy += "; do so for each file, or name a folder to answer for all that it will ever have"
+	}
 	return nil, api.Errorf(api.CodeConflict, remedy, "nothing was changed: %s", problem)
-}
-
-// joinIntoFolders names the folders of many files.
-func joinIntoFolders(names []string) []string {
-	if len(names) <= maxNamedFiles {
-		return names
-	}
-
-	var folders []string
-	for _, name := range names {
-		if strings.Contains(name, "/") {
-			name = path.Dir(name)
-		}
-		folders = append(folders, name)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(folders)))
 }
 
 func formatFlags(flag string, values []string) string {

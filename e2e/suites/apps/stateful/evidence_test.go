@@ -165,7 +165,7 @@ func TestRateLimiterGetsAffinity(t *testing.T) {
 	s.expectText(s.deploy("-dry-run", "-sticky", "cookie"), `"none" -> "cookie"`)
 
 	s.rewrite(counterServer, "multer")
-	s.runRemedy(s.deploy(), "or run one worker with all its files") // before it has any
+	s.runRemedy(s.deploy("-i", "max"), "or run one worker with all its files") // before it has any
 	s.awaitWorkers("shop", 1)
 }
 

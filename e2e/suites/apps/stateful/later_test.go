@@ -109,7 +109,7 @@ func TestOneProcessOfPM2IsOneInTheCluster(t *testing.T) {
 	}
 
 	s := c.newSample(t, "shop", orderServer)
-	s.Write("job.js", fmt.Sprintf("require('fs').appendFileSync(%q, process.env.MESHNODE_APP + ' ')", runs))
+	s.Write("job.js", fmt.Sprintf("require('fs').appendFileSync(%q, process.env.MESHNODE_APP + ' '); process.exit()", runs))
 	s.Write("ecosystem.config.js", `module.exports = { apps: [{ name: 'seed', script: 'job.js', instances: 1, autorestart: false },
 		{ name: 'shop', script: 'server.js', instances: 1, hosts: ['shop.test'], tls: 'off' },
 		{ name: 'invoices', script: 'job.js', autorestart: false, cron_restart: '0 3 1 1 *' }] }`)

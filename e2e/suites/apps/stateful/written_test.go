@@ -93,7 +93,9 @@ func (w *writer) write() {
 			name = w.word() + ".log"
 		}
 		for range w.random.IntN(3) {
-			if folder := w.choose(folders); folder != "uploads" || !w.onlyLogs {
+			folder := w.choose(folders)
+			isOutput := slices.Contains([]string{".js", ".ts"}, path.Ext(name)) && strings.Contains("cache tmp dist lib", folder)
+			if !isOutput && (folder != "uploads" || !w.onlyLogs) {
 				name = path.Join(folder, name)
 			}
 		}
@@ -118,7 +120,7 @@ func (w *writer) release() {
 
 func (w *writer) rollBack() {
 	if w.former != 0 {
-		w.run("rollback shop -settle 0s")
+		w.run("rollback shop")
 		w.version, w.former = w.former, 0
 	}
 }

@@ -79,16 +79,10 @@ func (b *Baseline) isFromStart(f file) bool {
 	return b.started == nil || (wasStarted && mtime == f.mtime.UnixMilli())
 }
 
-// hasStartedBuild reports whether the app's start has written programs into a file's folder, or into one around it. A later start may give
-// them other names.
-func (b *Baseline) hasStartedBuild(rel string) bool {
-	for started := range b.started {
-		dir := path.Dir(started)
-		if dir != "." && spec.Within(rel, dir) && isOneOf(path.Ext(started), programExtensions) {
-			return true
-		}
-	}
-	return false
+// HasProgram reports whether the release has a program at a path.
+func (b *Baseline) HasProgram(rel string) bool {
+	_, isDeployed := b.times[rel]
+	return isDeployed && IsProgram(rel)
 }
 
 // hasSource reports whether the release has a file beside this one from which it is compiled, like style.less for style.css.

@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 	"time"
+	"unicode"
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/bundle/backup"
@@ -86,10 +87,14 @@ func chooseForDatabase(rel string) fate {
 	return isData
 }
 
+// maxSaveTime tells write-file-atomic's db.json.123456789 from an app's own db.json.20270109.
+const maxSaveTime = 2 * time.Second
+
 // isHalfSaved reports whether a file is about to replace the one beside it. A link in its place would be renamed too.
 func isHalfSaved(f file) bool {
 	base := halfSavedRE.ReplaceAllString(f.name(), "$2")
-	if base == f.name() {
+	isDated := strings.HasSuffix(base, ".json") && unicode.IsDigit(rune(f.rel[len(f.rel)-1])) && time.Since(f.mtime) > maxSaveTime
+	if base == f.name() || isDated {
 		return false
 	}
 	for _, name := range []string{base, strings.TrimPrefix(base, "."), base + ".json"} {
@@ -127,13 +132,12 @@ func (b *Baseline) isGenerated(f file) bool {
 // isRegenerated reports whether the next release makes some code again, or brings its own. Behind a link, a program would also miss its
 // packages, because Node.js resolves the link first.
 func (b *Baseline) isRegenerated(f file) bool {
-	_, isDeployed := b.times[f.rel]
 	_, wasStarted := b.started[f.rel]
 	switch {
-	case isDeployed && IsProgram(f.rel), b.hasSource(f.rel), b.isFromStart(f):
+	case b.HasProgram(f.rel), b.hasSource(f.rel), b.isFromStart(f):
 		return true
 	case b.isProgram(f):
-		return wasStarted || ((f.zone.isOutput || f.zone.isScratch) && b.hasStartedBuild(f.rel))
+		return wasStarted || f.zone.isOutput || f.zone.isScratch
 	}
 	return false
 }

@@ -118,6 +118,11 @@ func IsInstalled(rel string) bool {
 	return strings.Contains("/"+rel, "/node_modules/") || spec.Within(rel, spec.ToolsFolder)
 }
 
+// IsTemporary reports whether a file is named like one that the app will rename once it is whole.
+func IsTemporary(rel string) bool {
+	return halfSavedRE.MatchString(rel) || isBelowOneOf(rel, tempFolders)
+}
+
 // IsNamedLocal reports whether a path is named like logs, a cache, a lock or packages.
 func IsNamedLocal(rel string) bool {
 	name := path.Base(rel)

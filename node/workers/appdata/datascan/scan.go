@@ -43,6 +43,7 @@ type tally struct {
 	data, fromBoot, local []string
 	kept, output, links   int  // files, and links to earlier data
 	hasOwnFile            bool // something to keep is directly in the folder
+	hasLock               bool
 	mustStay              bool // it has build output or relative links, which do not work elsewhere
 }
 
@@ -53,6 +54,7 @@ func (t *tally) add(sub tally) {
 	t.kept += sub.kept
 	t.output += sub.output
 	t.mustStay = t.mustStay || sub.mustStay
+	t.hasLock = t.hasLock || sub.hasLock
 }
 
 // join names a folder in place of its files.
@@ -206,6 +208,7 @@ func (s *scanner) countFile(f file, t *tally) {
 
 	switch fate {
 	case isLeft:
+		t.hasLock = t.hasLock || isLock(f.name())
 		return
 	case isOutput:
 		s.countOutput(f, t)
@@ -267,8 +270,12 @@ func (s *scanner) canLinkWhole(rel string, z zone, t tally) bool {
 		return false
 	case path.Base(rel) == ".next" || s.HasPrograms(rel):
 		return false
-	case z.isData || z.isLog || len(t.data)+len(t.fromBoot)+len(t.local)+t.links > fewPaths:
+	case t.hasLock && len(t.data)+len(t.fromBoot) == 0: // the next release must not find it
+		return false
+	case z.isData || len(t.data)+len(t.fromBoot)+len(t.local)+t.links > fewPaths:
 		return true
+	case z.isLog:
+		return !z.isScratch // a cache may yet get programs
 	}
 	isGeneral := isOneOf(path.Base(rel), publicFolders+" "+outputFolders+" "+tempFolders)
 	return s.folders[rel] < pages && (t.hasOwnFile || !isGeneral)

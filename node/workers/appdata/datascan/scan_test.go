@@ -79,6 +79,7 @@ func TestLogsAndCachesAreLocal(t *testing.T) {
 			"app.log app.log.1.gz cache.db draft.tmp ledger logs tmp"},
 		{"server.js db.json", "a.pid a.lock .db.json.tmp db.json~ .cache/a .next/trace py/pyvenv.cfg py/a", ""},
 		{"server.js", "cache/page.js cache/page.html", "cache/page.html"},
+		{"server.js", "logs/app.log logs/app.pid cache/a.html", "cache/a.html logs/app.log"},
 		{"server.js", "data/a.log data/orders.json", ""},
 	} {
 		dir, times := makeFolder(t, c.deployed, c.written)
@@ -95,7 +96,7 @@ func TestOnlyCodeFromTheStartIsOutput(t *testing.T) {
 	baseline = baseline.WithStarted(ListStarted(dir, baseline))
 
 	later := time.Now().Add(time.Second)
-	const written = "snippets/1.js sites/ann/style.css public/theme.css public/site.css xq/notes.json server.js dist/b2.js lib/own.js"
+	const written = "snippets/1.js sites/ann/style.css public/theme.css public/site.css xq/notes.json server.js dist/b2.js"
 	for name := range strings.FieldsSeq(written) {
 		name = filepath.Join(dir, name)
 		err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600), os.Chtimes(name, later, later))
@@ -105,7 +106,7 @@ func TestOnlyCodeFromTheStartIsOutput(t *testing.T) {
 	}
 
 	got := Scan(dir, baseline)
-	const want = "db.json lib public/theme.css sites snippets xq/notes.json"
+	const want = "db.json public/theme.css sites snippets xq/notes.json"
 	if strings.Join(got.ListKept(), " ") != want || fmt.Sprint(got.ChangedCode) != "[server.js]" {
 		t.Errorf("got %+v, want %s", got, want)
 	}
