@@ -134,7 +134,9 @@ func (c *appController) keepCredentials(app, current spec.App) (_ spec.App, kept
 		}
 		isSame := hadIt && old == value
 		isFormerGuard := name == spec.BasicAuthPassword && (!app.IsFileServer() || !current.HasVariable(name))
-		if isSame || isFormerGuard || (!hadIt && !isSecret) {
+		if isSame ||
+			isFormerGuard ||
+			(!hadIt && !isSecret) {
 			continue
 		}
 		app = app.WithSettingOf(spec.VariableOverride+name, source)

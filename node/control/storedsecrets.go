@@ -46,7 +46,9 @@ func (c *appController) findDeployedValues(state *spec.Cluster, app spec.App) ma
 		maps.Copy(values, release.Env)
 		for name, value := range values {
 			isFromFile := !slices.Contains(release.Overrides, spec.VariableOverride+name)
-			isFromFlag := release.Marks.IsDeploy && value != before[name] && (i > 0 || release.Release == 1)
+			isFromFlag := release.Marks.IsDeploy &&
+				value != before[name] &&
+				(i > 0 || release.Release == 1)
 			if isFromFile || isFromFlag {
 				deployed[name] = value
 			}

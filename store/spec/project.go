@@ -59,7 +59,10 @@ func (a App) WithStage(stage string) App {
 // cluster-managed state (Standing), upload metadata such as the deploying user, and the order of saved flags.
 func (a App) SameSettings(b App) bool {
 	a.Order = a.Order.Lasting()
-	if !a.SameProcess(b) || !a.hasSameSettings(b.Saved) || !maps.Equal(a.Brought, b.Brought) || !maps.Equal(a.Prefers, b.Prefers) {
+	if !a.SameProcess(b) ||
+		!a.hasSameSettings(b.Saved) ||
+		!maps.Equal(a.Brought, b.Brought) ||
+		!maps.Equal(a.Prefers, b.Prefers) {
 		return false
 	}
 	a.Standing, a.Bundle = b.Standing, b.Bundle

@@ -88,5 +88,8 @@ func (a App) HasLeftItsFile() bool { return a.Stopped && a.IsRemoved }
 // StaysStopped reports whether a deploy leaves the app stopped. In doubt an operator has stopped it; of a step, that ends only one run.
 func (a App) StaysStopped() bool {
 	isStep := a.LooksLikeStep() && !a.Step.IsZero()
-	return a.Stopped && !a.IsRemoved && a.ReplacedBy == "" && !isStep
+	return a.Stopped &&
+		!a.IsRemoved &&
+		a.ReplacedBy == "" &&
+		!isStep
 }

@@ -41,10 +41,11 @@ func previewVerb() verb {
 					p.secrets = append(p.secrets, arg)
 					return nil
 				})
-			fs.Func("shared-env", "`names` with set: variables and ignored paths that previews may have in common with production", func(list string) error {
-				p.settings.Shared = append(p.settings.Shared, strings.Split(list, ",")...)
-				return nil
-			})
+			fs.Func("shared-env", "`names` with set: variables and ignored paths that previews may have in common with production",
+				func(list string) error {
+					p.settings.Shared = append(p.settings.Shared, strings.Split(list, ",")...)
+					return nil
+				})
 			fs.BoolFunc("public", "with set: previews have no password; -public=false gives them one again", func(value string) error {
 				isPublic, err := strconv.ParseBool(value)
 				p.settings.IsPublic = &isPublic

@@ -40,7 +40,8 @@ func doctorOf(t *testing.T, apps ...spec.App) *Doctor {
 	}
 	view := &cluster.View{Node: "a", Store: st}
 	view.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Zone: "eu"}, "b": {Name: "b", Status: mesh.Alive}})
-	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: &delivery.Delivery{Data: appdata.NewStore(appdata.Options{Logger: hclog.NewNullLogger()})},
+	data := appdata.NewStore(appdata.Options{Logger: hclog.NewNullLogger()})
+	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: &delivery.Delivery{Data: data},
 		ResolveApp: func(app spec.App) (spec.App, bool) { return app, app.Name != "coming" },
 		AssignedCount: func(app spec.App) int {
 			if app.Name == "elsewhere" {

@@ -46,9 +46,10 @@ type Observation struct {
 func (o Observation) Add(other Observation) Observation {
 	files := maps.Collect(maps.All(o.Files))
 	maps.Copy(files, other.Files)
+	subscribes := o.HasBroker != o.OnlyCaches || other.HasBroker != other.OnlyCaches
 	return Observation{Files: files, HasStreams: o.HasStreams || other.HasStreams, HasReport: o.HasReport || other.HasReport,
 		Packages:   slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Packages, other.Packages)))),
 		IsCommonJS: o.IsCommonJS || other.IsCommonJS, TakesWebSockets: o.TakesWebSockets || other.TakesWebSockets,
 		HasBroker: o.HasBroker || other.HasBroker, LacksPreload: o.LacksPreload || other.LacksPreload,
-		OnlyCaches: (o.OnlyCaches || other.OnlyCaches) && o.OnlyCaches == o.HasBroker && other.OnlyCaches == other.HasBroker}
+		OnlyCaches: !subscribes && (o.HasBroker || other.HasBroker)}
 }

@@ -100,18 +100,21 @@ func WithSeen(app spec.App, seen api.Observation) spec.App {
 
 // HasNewCure reports whether a release needs Redis for something that the old one did not have.
 func HasNewCure(app, old spec.App) bool {
-	return slices.ContainsFunc(app.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == cured && !slices.Contains(old.Scaling.Clues, c) })
+	isNew := func(c spec.Clue) bool { return c.Kind == cured && !slices.Contains(old.Scaling.Clues, c) }
+	return slices.ContainsFunc(app.Scaling.Clues, isNew)
 }
 
 // MaySpread reports whether a server that joins would run an app. The leader has yet to judge one that starts alone.
 func MaySpread(app spec.App) bool {
 	isJudgedLater := app.StartsAlone() && app.Scaling.Chosen != ""
-	return Applies(app) && !app.Placement.IsSingle() && len(app.Placement.Nodes) == 0 && !isJudgedLater
+	isConfined := app.Placement.IsSingle() || len(app.Placement.Nodes) > 0
+	return Applies(app) && !isConfined && !isJudgedLater
 }
 
 // FindHold returns why such an app must stay on its servers, or "". data is what only one of them has.
 func FindHold(app spec.App, servers int, data []string) string {
-	isAccepted := slices.ContainsFunc(app.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == accepted && findKind(c.Source).isOnDisk })
+	acceptsSplit := func(c spec.Clue) bool { return c.Kind == accepted && findKind(c.Source).isOnDisk }
+	isAccepted := slices.ContainsFunc(app.Scaling.Clues, acceptsSplit)
 	if len(data) > 0 && !isAccepted && !HasFormerFiles(app) {
 		return "only one server has its data (" + describeFiles(data) + ")"
 	}
@@ -142,6 +145,8 @@ func DescribeHold(app spec.App, hasSiblings bool) Message {
 	if i < 0 || len(app.Placement.Nodes) == 0 {
 		return Message{}
 	}
-	return Message{What: fmt.Sprintf("%s stays on %s, because %s", app.Name, strings.Join(app.Placement.Nodes, ", "), app.Scaling.Clues[i].Source),
+
+	servers := strings.Join(app.Placement.Nodes, ", ")
+	return Message{What: fmt.Sprintf("%s stays on %s, because %s", app.Name, servers, app.Scaling.Clues[i].Source),
 		Remedy: "when it no longer needs that, use all servers: " + formatChange(app, hasSiblings, "-on-node= -split-data")}
 }

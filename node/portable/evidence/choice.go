@@ -14,7 +14,8 @@ func Applies(app spec.App) bool { return !app.Bundle.IsZero() && KeepsRunning(ap
 
 // KeepsRunning is Applies, also for an app that runs in place.
 func KeepsRunning(app spec.App) bool {
-	return !app.IsFileServer() && !app.Job() && !app.LooksLikeStep() && app.Service.IsZero()
+	ends := app.Job() || app.LooksLikeStep()
+	return !ends && !app.IsFileServer() && app.Service.IsZero()
 }
 
 // LimitToOne gives an app one worker, as a choice of meshnode.
@@ -70,7 +71,7 @@ func HasOutgrownChoice(app spec.App) bool {
 
 // MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same.
 func MayOverlap(app spec.App) bool {
-	if !app.IsLimited() || !slices.Contains(app.Defaults, orderKey) {
+	if !app.IsLimited() || !KeepsRunning(app) || !slices.Contains(app.Defaults, orderKey) {
 		return false
 	}
 	// A disproved timer or bot may only have been loaded late.

@@ -60,7 +60,10 @@ func findRemedy(c spec.Clue, all []spec.Clue) string {
 	remedy, spread := "", findRule(c).spread
 	for _, other := range all {
 		name, isCure := strings.CutPrefix(other.Source, c.Kind+" ")
-		if other.Kind == cured && isCure && c.IsSeen && !strings.HasSuffix(c.Source, noSubscription) {
+		if other.Kind == cured &&
+			isCure &&
+			c.IsSeen &&
+			!strings.HasSuffix(c.Source, noSubscription) {
 			_, cure, _ := strings.Cut(name, " ")
 			return "connect " + cure + " to Redis" + createRedis
 		}
@@ -146,6 +149,10 @@ func describeDoubt(app spec.App, hasSiblings bool) string {
 
 // DescribeChoice says why meshnode holds an app back, or that it no longer needs to.
 func DescribeChoice(app spec.App, hasSiblings bool) (m Message) {
+	if !KeepsRunning(app) {
+		return m
+	}
+
 	s := app.Scaling
 	needed, limiting := Judge(s.Clues)
 	reason, remedy := Explain(limiting, s.Clues)

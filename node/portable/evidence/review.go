@@ -28,7 +28,10 @@ func Review(app spec.App, now Running) (m Message, isCertain bool) {
 	s.Clues = DropHandled(weigh(stored, now.Seen, now.Data), app, now.Project)
 	s.Clues = append(s.Clues, filter(stored, func(c spec.Clue) bool {
 		// Only the leader's look at a new release covers these.
-		needsLeader := isOnDisk(c) || c.Kind == noPort || c.Kind == timers || c.Source == memoryStoreSource
+		needsLeader := isOnDisk(c) ||
+			c.Kind == noPort ||
+			c.Kind == timers ||
+			c.Source == memoryStoreSource
 		return c.IsSeen && (needsLeader || !now.Seen.HasReport)
 	})...)
 	live := app.WithScaling(s)

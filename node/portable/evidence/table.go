@@ -158,7 +158,8 @@ func listDiskRules() []rule {
 func listProcessRules() []rule {
 	const one = spec.OneWorker
 	return []rule{
-		{kind: timers, spread: one, fact: "runs timers that each worker would repeat", guess: "may run timers that each worker would repeat",
+		{kind: timers, spread: one, fact: "runs timers that each worker would repeat",
+			guess:  "may run timers that each worker would repeat",
 			remedy: "move the timers to an app with total: 1", packages: []packageRule{
 				{anyOf: "node-cron cron node-schedule croner toad-scheduler bree @nestjs/schedule @fastify/schedule fastify-cron"}}},
 		{kind: bot, spread: one, guess: "may be a bot that would answer once for each worker",

@@ -1,8 +1,7 @@
 package admission
 
 import (
-	"maps"
-	"sync"
+	"slices"
 	"time"
 
 	"meshnode/node/host/processes/procfs"
@@ -22,15 +21,6 @@ type Gate struct {
 	Config func() *spec.Cluster
 	// CountServers returns on how many servers an app runs.
 	CountServers func(spec.App) int
-
-	mu      sync.Mutex
-	refused map[string]refusal // by app
-}
-
-// refusal has the data that a refused release has left behind, which the running one then has too.
-type refusal struct {
-	stable uint64 // the release that goes on running
-	files  map[string]api.FileKind
 }
 
 // Observe returns what a worker says, holds open, and has written.
@@ -63,29 +53,24 @@ func (g *Gate) Judge(next supervisor.Candidate, before api.Observation) string {
 	}
 	now, before = makeComparable(now, before)
 
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if last := g.refused[app.Name]; last.stable == app.Rollout.Stable {
-		for name := range last.files {
-			delete(before.Files, name)
-			if !g.Data.IsUsedBy(next.Spec.Account.Files, name, next.Started) {
-				delete(now.Files, name)
-			}
-		}
-	}
-
 	change := evidence.Change{App: evidence.WithSeen(app, now), Old: evidence.WithSeen(past.App, before), Servers: g.CountServers(app),
 		Project: c.AppsOf(app.ProjectName())}
 	m := change.FindNewState()
 	if m.What == "" {
 		return ""
 	}
-	g.remember(c, app, now.Files, before.Files)
+
+	if len(change.Project) == 1 && isNewRelease(c, app) { // or else the folder may have a step's files, or those of visitors
+		g.Data.Discard(next.Spec.Account.Files)
+	}
 	return m.What + "; " + m.Remedy
 }
 
 func awaitSubscription(worker supervisor.Candidate, seen api.Observation) api.Observation {
-	for begun := time.Now(); seen.HasReport && (!seen.HasBroker || seen.OnlyCaches) && time.Since(begun) < brokerTimeout; {
+	for begun := time.Now(); seen.HasReport && time.Since(begun) < brokerTimeout; {
+		if seen.HasBroker && !seen.OnlyCaches {
+			break
+		}
 		time.Sleep(brokerPause)
 		seen = AddFacts(seen, worker.ReadFacts())
 	}
@@ -102,16 +87,12 @@ func makeComparable(now, before api.Observation) (api.Observation, api.Observati
 		delete(now.Files, now.DataFolder)
 		now.DataFolder = ""
 	}
-	before.Files = maps.Clone(before.Files)
 	return now, before
 }
 
-func (g *Gate) remember(c *spec.Cluster, app spec.App, now, before map[string]api.FileKind) {
-	if g.refused == nil {
-		g.refused = make(map[string]refusal)
-	}
-	maps.DeleteFunc(g.refused, func(name string, _ refusal) bool { return !c.Apps.Has(name) })
-
-	maps.DeleteFunc(now, func(name string, _ api.FileKind) bool { _, isKnown := before[name]; return isKnown })
-	g.refused[app.Name] = refusal{stable: app.Rollout.Stable, files: now}
+// isNewRelease reports whether an app's files have never served.
+func isNewRelease(c *spec.Cluster, app spec.App) bool {
+	return !slices.ContainsFunc(c.History[app.Name], func(past spec.Past) bool {
+		return past.Refused == "" && past.App.Bundle.Name == app.Bundle.Name
+	})
 }

@@ -37,7 +37,10 @@ func (inv *Inventory) FindContested(next spec.Bundle, paths []string) (contested
 	for _, f := range files {
 		isFixed := datascan.IsProgram(f.Path) || datascan.TrimJournal(f.Path) != f.Path || isInAny(f.Path, next.SharedPaths)
 		root := inv.findWritten(project, state, f.Path)
-		if !f.Mode.IsRegular() || isFixed || root == "" || isDatabase(root, f.Path) {
+		if !f.Mode.IsRegular() ||
+			isFixed ||
+			root == "" ||
+			isDatabase(root, f.Path) {
 			continue
 		}
 
@@ -53,8 +56,12 @@ func (inv *Inventory) FindContested(next spec.Bundle, paths []string) (contested
 
 		name := filepath.Join(root, f.Path)
 		own, err := sumFile(name)
-		isChangedByBoth := sum != base.Sum && own != base.Sum && (isKnown || !isEmptyFile(name))
-		if err == nil && own != sum && (isChangedByBoth || isHidden) {
+		isChangedByBoth := sum != base.Sum &&
+			own != base.Sum &&
+			(isKnown || !isEmptyFile(name))
+		if err == nil &&
+			own != sum &&
+			(isChangedByBoth || isHidden) {
 			contested = append(contested, f.Path)
 		}
 	}
@@ -81,7 +88,10 @@ func (inv *Inventory) findWritten(project string, state sharedState, rel string)
 	for _, f := range state.writable {
 		st, err := rights.Lstat(filepath.Join(f.Folder, rel))
 		baseline := inv.scans.loadBaseline(f)
-		if err == nil && !isInAny(rel, f.Shared) && baseline != nil && baseline.IsWritten(rel, modTime(st)) {
+		if err == nil &&
+			!isInAny(rel, f.Shared) &&
+			baseline != nil &&
+			baseline.IsWritten(rel, modTime(st)) {
 			return f.Folder
 		}
 	}

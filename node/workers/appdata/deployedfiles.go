@@ -163,7 +163,10 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 		next.IsData = false
 		other, err = up.replaceFile(f, up.folder)
 		up.h.scans.addNote(up.folder, releaseWins, f.Path, other)
-	case datascan.IsCode(f.Path) && isKnown && !datascan.HoldsUploads(f.Path) && side == "":
+	case datascan.IsCode(f.Path) &&
+		isKnown &&
+		!datascan.HoldsUploads(f.Path) &&
+		side == "":
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
 		up.h.scans.addNote(up.folder, releaseWins, f.Path, other)
 	default:
@@ -237,6 +240,11 @@ func (h *Handovers) noteIgnoredCode(u *usage, last, next supervisor.Files) {
 				rel, h.ParallelPath(last.Folder, leftoverFolder))
 		}
 	}
+	if i := slices.IndexFunc(found.Local, datascan.IsCache); i >= 0 && !slices.ContainsFunc(u.Kept, datascan.IsCache) {
+		h.scans.addNote(next.Folder, "the cache %s is kept; if each release needs an empty one, list it under scratch_paths",
+			found.Local[i])
+	}
+
 	files, _ := h.selectFiles(next.Bundle, next.Shared) // best effort
 	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !datascan.IsCode(f.Path) })
 	for _, f := range files[:min(len(files), maxKeptPaths)] {

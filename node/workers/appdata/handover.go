@@ -367,3 +367,17 @@ func (h *Handovers) RecordStart(worker supervisor.Spec, begun, listened time.Tim
 		h.log.Warn("what an app writes at its start is not recorded", "app", worker.App, "err", err)
 	}
 }
+
+// Discard moves the data that a refused worker has written in its own folder to the leftovers. The running release must not get it.
+func (h *Handovers) Discard(f supervisor.Files) {
+	h.logError(h.withUsage(f.Folder, func(*usage) (err error) {
+		for _, rel := range h.scans.scan(f).Data {
+			if h.isDeployed(f.Bundle, rel) { // the release would lack it when it is tried again
+				continue
+			}
+			_, moveErr := h.leftovers.moveInWith(moveWithJournals, filepath.Join(f.Folder, rel), f.Folder, rel)
+			err = errors.Join(err, moveErr)
+		}
+		return err
+	}))
+}

@@ -61,7 +61,8 @@ func TestUndeclaredDataOutlastsDeployAndRollback(t *testing.T) {
 	first.write("public/uploads/b", "b", "orders/1", "late")
 	second.write("orders/2", "early").expect("public/uploads/b", "b")
 	first.exit()
-	second.expect("public/app.js", "new", "public/uploads/a", "a", "db.json", "1", "orders/1", "late", "orders/2", "early", "app.log", "line")
+	second.expect("public/app.js", "new", "public/uploads/a", "a", "db.json", "1", "orders/1", "late", "orders/2", "early",
+		"app.log", "line")
 	save(t, second.path("db.json"), "2")
 	second.write("key", "k").exit()
 	first.start().expect("public/app.js", "old", "db.json", "2", "orders/2", "early", "key", "k")
@@ -91,7 +92,8 @@ func TestReleaseRunsItsOwnProgram(t *testing.T) {
 	first := unpackShop(t, d, nil, "server.js", "1").start()
 	d.RecordStart(first.worker, time.Now(), time.Now())
 	first.write("plugins/tax.js", "app", "plugins/own.js", "app")
-	unpackShop(t, d, nil, "server.js", "2", "plugins/tax.js", "release").start().expect("plugins/tax.js", "release", "plugins/own.js", "app")
+	unpackShop(t, d, nil, "server.js", "2", "plugins/tax.js", "release").start().
+		expect("plugins/tax.js", "release", "plugins/own.js", "app")
 }
 
 func TestCodeOfVisitorsIsKeptInAFolderWithoutARecord(t *testing.T) {

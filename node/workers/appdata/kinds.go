@@ -7,13 +7,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
 	"meshnode/node/portable/api"
-	"meshnode/node/portable/bundle/backup"
 	"meshnode/node/portable/text/foldername"
 	"meshnode/node/workers/appdata/datascan"
 	"meshnode/node/workers/supervisor"
@@ -97,17 +95,4 @@ func (inv *Inventory) ListData(f supervisor.Files) (kinds map[string]api.FileKin
 		kinds[emptyFolder] = api.FileUploads
 	}
 	return kinds, emptyFolder
-}
-
-// IsUsedBy reports whether a release's start has written a path of a spec.DataMap, in its first worker or since some time.
-func (inv *Inventory) IsUsedBy(f supervisor.Files, name string, since time.Time) bool {
-	rel := strings.TrimPrefix(name, spec.FoundInRelease+"/")
-	for started := range inv.scans.loadStart(f.Folder).Times {
-		if spec.Within(started, rel) {
-			return true
-		}
-	}
-
-	isBefore := func(_ string, mtime time.Time) bool { return mtime.Before(since) }
-	return backup.HasData(filepath.Join(inv.opts.Folder, sharedFolder, filepath.Base(filepath.Dir(f.Folder))), rel, isBefore)
 }

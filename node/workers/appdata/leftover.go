@@ -63,12 +63,23 @@ func (l *leftoverStore) moveInWith(move func(from, to string) error, from, folde
 func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) error {
 	return func(sharedFile string) error {
 		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.layout.ParallelPath(folder, sharedFolder))+"/")
-		to, err := l.moveIn(sharedFile, folder+supersededSuffix, rel)
-		if err == nil {
-			l.recordSuperseded(to)
-		}
+		return l.supersede(sharedFile, folder, rel)
+	}
+}
+
+// supersede preserves the version of a file that another has replaced. Nobody is told of a log, which two releases rotate at once.
+func (l *leftoverStore) supersede(from, folder, rel string) error {
+	isLog := datascan.IsNamedLocal(rel) || datascan.IsCache(rel)
+	if isLog && !isRealFolder(from) && !datascan.MayBeSQLite(from) {
+		_, err := l.moveIn(from, folder, rel)
 		return err
 	}
+
+	to, err := l.moveIn(from, folder+supersededSuffix, rel)
+	if err == nil {
+		l.recordSuperseded(to)
+	}
+	return err
 }
 
 func (l *leftoverStore) recordSuperseded(path string) {
@@ -91,11 +102,7 @@ func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath s
 		isWritten := l.layout.newWrittenFunc(f)
 		return walkFiles(s.dir, []string{name}, "", func(found string, mtime time.Time) error {
 			if rel := linkPath + strings.TrimPrefix(found, name); isWritten(rel, mtime) {
-				to, err := l.moveIn(filepath.Join(s.dir.Path(), found), f.Folder+supersededSuffix, rel)
-				if err != nil {
-					return err
-				}
-				l.recordSuperseded(to)
+				return l.supersede(filepath.Join(s.dir.Path(), found), f.Folder, rel)
 			}
 			return nil
 		})

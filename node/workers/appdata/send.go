@@ -39,7 +39,8 @@ func (m movableData) listPaths() []string {
 
 // withoutLocal leaves out logs and the like, of which each server keeps its own.
 func (m movableData) withoutLocal() movableData {
-	m.shared.Paths = slices.DeleteFunc(slices.Clone(m.shared.Paths), func(name string) bool { return slices.Contains(m.shared.Local, name) })
+	isLocal := func(name string) bool { return slices.Contains(m.shared.Local, name) }
+	m.shared.Paths = slices.DeleteFunc(slices.Clone(m.shared.Paths), isLocal)
 	m.inHome = slices.DeleteFunc(slices.Clone(m.inHome), func(name string) bool { return slices.Contains(m.localInHome, name) })
 	return m
 }

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"slices"
 	"time"
 
 	"meshnode/node/portable/api"
@@ -55,7 +56,8 @@ func (p *workerProcess) readFreshFacts() nodeipc.Facts {
 
 // recordFormerState is for a worker that must stop before the next release starts.
 func (p *workerProcess) recordFormerState(next *Spec) {
-	if gate := p.sup.o.Gate; gate != nil && next != nil && next.Release != p.Release && next.Trial.ChecksState {
+	isChecked := next != nil && next.Release != p.Release && next.Trial.ChecksState
+	if gate := p.sup.o.Gate; gate != nil && isChecked {
 		p.slot.formerState.Store(&formerState{successor: next.Release, seen: gate.Observe(p.asCandidate())})
 	}
 }
@@ -64,6 +66,11 @@ func (p *workerProcess) recordFormerState(next *Spec) {
 func (p healthCheck) passGate() bool {
 	gate := p.sup.o.Gate
 	if gate == nil || !p.spec.Trial.ChecksState {
+		return true
+	}
+
+	hasServed := func(s Status) bool { return s.Release == p.Release && s.State == StateReady }
+	if slices.ContainsFunc(p.sup.StatusOf(p.App), hasServed) { // its visitors may have written since
 		return true
 	}
 

@@ -38,7 +38,9 @@ func (s *selector) chooseFate(entry bundle.Entry, ignored string) fate {
 	switch {
 	case s.Stage == "" && slices.Contains(s.Stored, name):
 		return isSetting
-	case isEnv && !isShared && (naming != bundle.Unnamed || s.takesEnvFile(name)):
+	case isEnv &&
+		!isShared &&
+		(naming != bundle.Unnamed || s.takesEnvFile(name)):
 		return isSetting
 	case isEnv && !isShared:
 		return stays
@@ -73,7 +75,9 @@ func (s *selector) findNaming(entry bundle.Entry) bundle.Naming {
 
 // takesAll reports whether a path goes with a folder that is sent as it is. A server that builds needs none of the ignored folders.
 func (s *selector) takesAll(name string, isInFolder bool) bool {
-	return s.IsAsIs && s.Stage == "" && (!isInFolder || !s.ServerBuilds || s.isShared(name, s.Shared))
+	return s.IsAsIs &&
+		s.Stage == "" &&
+		(!isInFolder || !s.ServerBuilds || s.isShared(name, s.Shared))
 }
 
 // takesEnvFile reports whether an env file becomes a setting without being named.
@@ -159,7 +163,10 @@ func (s *selector) mayBeSetting(name string) bool {
 		return root != "" && appfile.IsWithin(root, full)
 	})
 	isServed := secretfile.MayServe(name) && (isInRoot || strings.Contains("/"+name, "/public/"))
-	return !isServed && !s.isDatabase(name) && !beginsWith(full, "#!") && !beginsWith(full, "\x7fELF")
+	return !isServed &&
+		!s.isDatabase(name) &&
+		!beginsWith(full, "#!") &&
+		!beginsWith(full, "\x7fELF")
 }
 
 var journalSuffixRE = regexp.MustCompile(`-(wal|shm|journal)$`)

@@ -39,7 +39,8 @@ func walkSources(dir string, visit func(name string, entry fs.DirEntry) error) {
 			return fs.SkipDir
 		case name == ".":
 			return nil
-		case entry.IsDir() && (entry.Name()[0] == '.' || slices.Contains([]string{"node_modules", "public", "dist", "build"}, entry.Name())):
+		case entry.IsDir() && (entry.Name()[0] == '.' ||
+			slices.Contains([]string{"node_modules", "public", "dist", "build"}, entry.Name())):
 			return fs.SkipDir
 		}
 		return visit(name, entry)

@@ -48,7 +48,9 @@ type Selection struct {
 
 // IsLocal reports whether packing leaves a path out. A folder that stays is sent empty, because an app may write into it.
 func (s Selection) IsLocal(name string) bool {
-	return s.local[name] || s.local[path.Dir(name)+"/"] || (s.local[name+"/"] && !s.keepsFolders)
+	return s.local[name] ||
+		s.local[path.Dir(name)+"/"] ||
+		(s.local[name+"/"] && !s.keepsFolders)
 }
 
 // IsCommitted reports whether a stored file has become part of the commit.

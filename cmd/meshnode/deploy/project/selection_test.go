@@ -105,7 +105,8 @@ func TestServedFolderIsNoOutputBecauseGitIgnoresIt(t *testing.T) {
 		p.Apps[0].Command[1] = p.Root + "/lib/index.js"
 		p.Apps[0].Web.Root = filepath.Join(p.Root, root)
 		writeTree(t, p.Root, map[string]string{"public/.gitignore": "index.html\n.gitignore"})
-		if out, err := exec.CommandContext(t.Context(), "git", "-C", p.Root, "rm", "--cached", "public/index.html").CombinedOutput(); err != nil {
+		out, err := exec.CommandContext(t.Context(), "git", "-C", p.Root, "rm", "--cached", "public/index.html").CombinedOutput()
+		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 

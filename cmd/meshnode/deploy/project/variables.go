@@ -29,7 +29,8 @@ func (p *Project) AddDefaultVariables() {
 			continue
 		}
 		app = withNodeEnv(app, old)
-		if (HasDefaultPort(old) || old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) &&
+		if (HasDefaultPort(old) || old.Env["PORT"] == DefaultPort ||
+			!known || len(old.Listen) > 0) &&
 			needsPort(app) {
 			app = withDefaultVariable(app, "PORT", findDefaultPort(old))
 		}

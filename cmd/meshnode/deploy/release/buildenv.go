@@ -78,9 +78,15 @@ func (b *builder) checkDotenvFiles(ctx context.Context) error {
 		isStored := slices.Contains(b.listStoredFiles(), spec.SecretFilePrefix+file.name)
 		switch {
 		case slices.Contains(b.listNamedFiles(), file.name):
-		case isStored && b.choice.Place == BuildHere && b.Stage == "" && (b.reachesPages(file) || b.folder.IsStatic()):
+		case isStored &&
+			b.choice.Place == BuildHere &&
+			b.Stage == "" &&
+			(b.reachesPages(file) || b.folder.IsStatic()):
 			err = b.checkStoredDotenv(ctx, file)
-		case !isStored && !file.isSent && b.reachesPages(file) && b.wasBuiltByHand():
+		case !isStored &&
+			!file.isSent &&
+			b.reachesPages(file) &&
+			b.wasBuiltByHand():
 			err = b.confirmBuildWithout(file.name)
 		}
 		if err != nil {
@@ -93,13 +99,15 @@ func (b *builder) checkDotenvFiles(ctx context.Context) error {
 // wasBuiltByHand reports whether the running release may come from a build that has loaded all env files of this machine.
 func (b *builder) wasBuiltByHand() bool {
 	isDeployed := !b.newFileRules().IsFirst
-	isBuiltHere := (b.history.BuildOn == "" || b.history.BuildOn == BuildHere) && (b.history.HadOutput || b.command != "")
+	isBuiltHere := (b.history.BuildOn == "" || b.history.BuildOn == BuildHere) &&
+		(b.history.HadOutput || b.command != "")
 	return isDeployed && isBuiltHere && !b.describeBuild(b.facts).Record.HasWritten()
 }
 
 func (b *builder) confirmBuildWithout(name string) error {
 	problem := b.id.Project + " may have been built with " + name + ", which now stays on this machine"
-	if b.KeepEnv || (b.Confirm != nil && !b.DryRun && b.Confirm(problem+". Build without?")) {
+	if b.KeepEnv ||
+		(b.Confirm != nil && !b.DryRun && b.Confirm(problem+". Build without?")) {
 		return nil
 	}
 
@@ -149,7 +157,8 @@ func (b *builder) hideStayingVariables(ctx context.Context, environ []string) ([
 	given, shared := secrets.ParseEnviron(environ), b.listSharedEnv()
 	for _, name := range slices.Sorted(maps.Keys(staying)) {
 		_, isGiven := given[name]
-		isHidden := secrets.IsPublic(name) || (b.Stage != "" && !slices.Contains(shared, name) && !b.AllowProductionSecrets)
+		isHidden := secrets.IsPublic(name) ||
+			(b.Stage != "" && !slices.Contains(shared, name) && !b.AllowProductionSecrets)
 		if isHidden && !isGiven {
 			environ = append(environ, name+"="+sent[name])
 		}

@@ -94,7 +94,9 @@ func (f Facts) chooseServer() BuildChoice {
 func (f Facts) mayMoveToServer() bool { return f.explicitBuildOn() == "" && f.HasLockFile }
 
 func (f Facts) needsInstall() bool {
-	return f.ModulesProblem != "" || !f.IsInstalled || (f.HasInstallScript && f.Unexplained != "")
+	return f.ModulesProblem != "" ||
+		!f.IsInstalled ||
+		(f.HasInstallScript && f.Unexplained != "")
 }
 
 // findRebuildReason returns why the folder cannot be deployed as it is, or "".

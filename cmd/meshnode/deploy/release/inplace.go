@@ -15,7 +15,9 @@ import (
 // ScaleInPlace limits a new app that runs without a deploy, as flags would, if its packages show state. namesNumber is true if the command
 // or the file has given it a number of workers.
 func (c Caller) ScaleInPlace(ctx context.Context, app spec.App, namesNumber bool) (spec.App, error) {
-	if !evidence.KeepsRunning(app) || !app.Placement.IsZero() || (namesNumber && app.Workers != 1) {
+	if !evidence.KeepsRunning(app) ||
+		!app.Placement.IsZero() ||
+		(namesNumber && app.Workers != 1) {
 		return app, nil
 	}
 
@@ -25,7 +27,8 @@ func (c Caller) ScaleInPlace(ctx context.Context, app spec.App, namesNumber bool
 	reason, _ := evidence.Explain(limiting, clues)
 	name := api.ShellQuote(app.Name)
 	if chosen.Web.Sticky != app.Web.Sticky {
-		c.Logf("%s keeps each client on one worker, because %s; to balance by load: meshnode change %s -sticky none", app.Name, reason, name)
+		c.Logf("%s keeps each client on one worker, because %s; to balance by load: meshnode change %s -sticky none",
+			app.Name, reason, name)
 		return app.WithSetting(spec.StickyOverride, chosen).WithOverride(spec.StickyOverride, true), nil
 	}
 	if !chosen.IsLimited() {
@@ -42,7 +45,8 @@ func (c Caller) ScaleInPlace(ctx context.Context, app spec.App, namesNumber bool
 	}
 
 	i := max(0, slices.IndexFunc(hosts, func(h reconcile.Host) bool { return h.Name == status.Node }))
-	c.Logf("%s gets one worker on %s, because %s; to use every core: meshnode change %s -i max -on-node=", app.Name, hosts[i].Name, reason, name)
+	c.Logf("%s gets one worker on %s, because %s; to use every core: meshnode change %s -i max -on-node=",
+		app.Name, hosts[i].Name, reason, name)
 	return planning.PlaceWithData(app, hosts[i].Name), nil
 }
 
@@ -61,10 +65,18 @@ func (f *AppFile) limitPM2Runs(c Caller, apps []spec.App, current map[string]spe
 		apps[i] = app
 
 		old := current[app.Name]
-		isDaemon := old.Name != "" && old.Step.IsZero() && !old.Job() && !old.IsLimited()
+		isDaemon := old.Name != "" &&
+			old.Step.IsZero() &&
+			!old.Job() &&
+			!old.IsLimited()
 		isNamed := slices.Contains(f.keys[app.Name], spec.TotalOverride) || slices.Contains(app.Overrides, spec.TotalOverride) ||
 			slices.Contains(app.Overrides, spec.WorkersOverride)
-		if !app.Process.PM2 || app.Workers != 1 || app.Web.IsSite() || !app.Service.IsZero() || isDaemon || isNamed {
+		if !app.Process.PM2 ||
+			app.Workers != 1 ||
+			app.Web.IsSite() ||
+			!app.Service.IsZero() ||
+			isDaemon ||
+			isNamed {
 			continue
 		}
 

@@ -99,7 +99,9 @@ func (d *draft) keepLackingVariables(o origins) {
 			isRead := strings.Contains(o.text, "env."+name) && o.mentions(name)
 			isDecided := slices.Contains(old.Overrides, key) || slices.Contains(old.Defaults, key) ||
 				slices.Contains(d.flags.ListVariables(), name)
-			if app.HasVariable(name) || isDecided || (!wasBrought && !isRead) {
+			if app.HasVariable(name) ||
+				isDecided ||
+				(!wasBrought && !isRead) {
 				continue
 			}
 

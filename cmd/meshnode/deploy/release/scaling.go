@@ -60,7 +60,8 @@ func (d *draft) listClues(i int, apps []spec.App) []spec.Clue {
 func (d *draft) checkNewState(ctx context.Context, app spec.App, all []spec.App) error {
 	old := d.folder.Current[app.Name]
 	change := evidence.Change{App: app, Old: old, Project: all}
-	if old.Name == "" || old.StartsAlone() || !evidence.IsGuarded(app) || change.FindNewState().What == "" { // saves the request
+	isNew := old.Name == "" || old.StartsAlone()
+	if isNew || !evidence.IsGuarded(app) || change.FindNewState().What == "" { // saves the request
 		return nil
 	}
 

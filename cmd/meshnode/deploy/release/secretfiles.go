@@ -204,8 +204,8 @@ func (b *builder) checkOfferedFiles(files map[string]offer) error {
 func (b *builder) reportSecretFiles(kept []string, files map[string]offer) {
 	for _, key := range slices.Sorted(maps.Keys(files)) {
 		if !slices.Contains(kept, key) && !files[key].isNamed {
-			b.Logf("%s is not in the commit, so it is stored like a secret; to remove it: %s", strings.TrimPrefix(key, spec.SecretFilePrefix),
-				b.formatRemoval(key))
+			b.Logf("%s is not in the commit, so it is stored like a secret; to remove it: %s",
+				strings.TrimPrefix(key, spec.SecretFilePrefix), b.formatRemoval(key))
 		}
 	}
 	for _, key := range kept {

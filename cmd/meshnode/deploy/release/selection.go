@@ -82,7 +82,8 @@ func isLink(name string) bool {
 
 func (b *builder) reportSelection() {
 	if staying := b.selection.Staying; len(staying) > 0 {
-		b.Logf("these stay on this machine, as they are not in the commit: %s; to send one, %s", joinFirst(staying), b.describeSending("PATH"))
+		b.Logf("these stay on this machine, as they are not in the commit: %s; to send one, %s", joinFirst(staying),
+			b.describeSending("PATH"))
 	}
 	if sent := b.selection.Sent; len(sent) > 0 {
 		b.Logf("the folder is sent as it is, with what git ignores: %s", joinFirst(sent))

@@ -123,7 +123,10 @@ func (s settler) findHolder(o offer, offers []offer) spec.App {
 			return other.app == sibling.Name && other.name == o.name && other.value != o.value
 		}
 		_, isSecret := sibling.Process.SecretEnv[o.name]
-		if o.isSecret && isSecret && !sibling.HasLeftItsFile() && !slices.ContainsFunc(offers, differs) {
+		if o.isSecret &&
+			isSecret &&
+			!sibling.HasLeftItsFile() &&
+			!slices.ContainsFunc(offers, differs) {
 			return sibling
 		}
 	}
@@ -220,7 +223,8 @@ func (s settler) apply(app spec.App, c comparison, replaces bool) spec.App {
 	}
 
 	record, isRecorded := c.holder.Brought[c.name]
-	if s.isCI() || ((replaces || c.isNamed) && !record.ByCI) {
+	if s.isCI() ||
+		((replaces || c.isNamed) && !record.ByCI) {
 		record, isRecorded = spec.Brought{Digest: c.digest, ByCI: s.isCI()}, true
 	}
 	if isRecorded && s.records {
@@ -250,7 +254,8 @@ func (s settler) refuse(offers []offer) error {
 func (s settler) nameFlags(offers []offer) string {
 	var flags []string
 	for _, o := range offers {
-		isAtHand := o.isSecret && (s.Getenv(o.name) == o.value || (spec.IsSecretFile(o.name) && !o.isDerived))
+		isAtHand := o.isSecret &&
+			(s.Getenv(o.name) == o.value || (spec.IsSecretFile(o.name) && !o.isDerived))
 		if !s.isDeploy || !isAtHand {
 			return "-switch-env"
 		}

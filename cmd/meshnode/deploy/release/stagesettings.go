@@ -63,8 +63,12 @@ func (d *draft) needsSharing(app spec.App, name string) bool {
 	isReference := slices.ContainsFunc(spec.Engines(), func(e spec.Engine) bool { // each copy fills in its own database
 		return strings.HasPrefix(value, spec.ReferencePrefix(e.Variable()))
 	})
-	isHarmless := isPlain && (secrets.IsPublic(name) || harmlessValueRE.MatchString(value) || isReference)
-	return !isNamed && !isHarmless && !slices.Contains(app.Defaults, key) && app.Variable(name) != spec.Masked
+	isHarmless := isPlain &&
+		(secrets.IsPublic(name) || harmlessValueRE.MatchString(value) || isReference)
+	return !isNamed &&
+		!isHarmless &&
+		!slices.Contains(app.Defaults, key) &&
+		app.Variable(name) != spec.Masked
 }
 
 // isInProduction compares with the app file too, because a stage usually gets a new variable first. The shell has the same value for
@@ -74,7 +78,9 @@ func (d *draft) isInProduction(app spec.App, name string, running, described []s
 		return other.Variable(name) == app.Variable(name) && !slices.Contains(other.Defaults, spec.VariableOverride+name)
 	}
 	isFromShell := slices.ContainsFunc(d.offers, func(o offer) bool {
-		return o.app == app.Name && o.name == name && (o.isSecret || d.Getenv(name) == o.value)
+		return o.app == app.Name &&
+			o.name == name &&
+			(o.isSecret || d.Getenv(name) == o.value)
 	})
 	return slices.ContainsFunc(running, has) || (!isFromShell && slices.ContainsFunc(described, has))
 }
@@ -129,7 +135,10 @@ func (b *builder) addStageEnvFiles(files map[string]offer) {
 		_, isOffered := files[spec.SecretFilePrefix+own]
 		_, isShared := files[key]
 		isCommitted := stat.MayExist(filepath.Join(dir, ".env")) && !b.selection.IsLocal(name)
-		if !filepath.IsLocal(name) || isShared || isCommitted || slices.Contains(b.listNamedFiles(), name) {
+		if !filepath.IsLocal(name) ||
+			isShared ||
+			isCommitted ||
+			slices.Contains(b.listNamedFiles(), name) {
 			continue
 		}
 

@@ -142,7 +142,8 @@ func TestSettingsBelongToTheProject(t *testing.T) {
 	const show = "echo $GREETING $LEVEL ${PAY_KEY-none}"
 	p, _ := newProject(t, 1, shop)
 	runWith(p, 0, "CI=true PAY_KEY=first", "deploy")
-	runWith(p, 0, "GREETING=wide PAY_KEY=second", "change", "shop", "-secret-env", "GREETING", "-secret-env", "PAY_KEY", "-env", "LEVEL=debug")
+	runWith(p, 0, "GREETING=wide PAY_KEY=second", "change", "shop", "-secret-env", "GREETING", "-secret-env", "PAY_KEY",
+		"-env", "LEVEL=debug")
 
 	p.Apps(shop, mailer)
 	runWith(p, 0, "CI=true PAY_KEY=first", "deploy")

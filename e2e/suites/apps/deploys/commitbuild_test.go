@@ -51,7 +51,8 @@ func TestOutputHasNoCopyOfAnIgnoredFile(t *testing.T) {
 	fixture.RunShell(t, p.Dir, "npm run -s build")
 	runWith(p, 0, "", "deploy", "-build", "true")
 
-	project.ExpectText(t, runWith(p, 2, "", "deploy", "-build", "", "-build-on", "here", "-keep-env"), "public/customers.csv, public/drafts/")
+	project.ExpectText(t, runWith(p, 2, "", "deploy", "-build", "", "-build-on", "here", "-keep-env"),
+		"public/customers.csv, public/drafts/")
 	p.Write(".meshnodeignore", "/public/customers.csv\n/public/drafts/")
 	runWith(p, 0, "", "deploy", "-build", "", "-build-on", "here")
 	expectSite(p, "shop.test", "/", "api=")

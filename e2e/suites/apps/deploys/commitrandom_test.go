@@ -53,7 +53,8 @@ func TestOnlyTheCommitAndNamedSettingsReachAnApp(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			tm := newTeam(t, seed)
-			tm.deploy("laptop", map[string]string{tm.secret: tm.draw(tm.secret), tm.keyFile: tm.draw(tm.keyFile), envFile: tm.draw(envFile)}, "")
+			tm.deploy("laptop", map[string]string{tm.secret: tm.draw(tm.secret), tm.keyFile: tm.draw(tm.keyFile),
+				envFile: tm.draw(envFile)}, "")
 			tm.N.Must("preview", "set", "-project", "shop", "-public")
 			for range 20 {
 				tm.step()

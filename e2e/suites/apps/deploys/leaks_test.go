@@ -23,7 +23,8 @@ func commitAll(p *project.Project, ignored ...string) {
 func TestLaptopDeploysWhatACloneWould(t *testing.T) {
 	p, _ := newProject(t, 1, "name: shop, script: server.js, instances: 1, rollout: { watch: 0 }")
 	commitAll(p, ".env", ".env.local", "data/", "node_modules/")
-	for name, content := range map[string]string{".env": "KEY=live", ".env.local": "KEY=test", "data/users.json": "[]", "node_modules/a.js": ""} {
+	for name, content := range map[string]string{".env": "KEY=live", ".env.local": "KEY=test",
+		"data/users.json": "[]", "node_modules/a.js": ""} {
 		p.Write(name, content)
 	}
 	const listFiles = "echo $(cat .env; echo; ls -d .env.local data/users.json node_modules/a.js 2>/dev/null)"

@@ -51,6 +51,7 @@ func TestReleaseWithNewStateIsRefused(t *testing.T) {
 			s.expectRefusal(deploy, tt[1])
 			s.expectEverywhere("", "1")
 		}
+		s.expectText(s.run("data list plain"), "no server has data")
 
 		s.deploy(strings.Fields(acceptRE.FindString(s.expectRefusal(deploy, "-accept-risk timers ")))...)
 		s.rewrite(timer+fmt.Sprintf(helloServer, "3"), "node-cron")

@@ -95,6 +95,7 @@ func (w *writer) write() {
 		for range w.random.IntN(3) {
 			folder := w.choose(folders)
 			isOutput := slices.Contains([]string{".js", ".ts"}, path.Ext(name)) && strings.Contains("cache tmp dist lib", folder)
+			isOutput = isOutput || (folder == "cache" && strings.Contains(".css .map .html", path.Ext(name)))
 			if !isOutput && (folder != "uploads" || !w.onlyLogs) {
 				name = path.Join(folder, name)
 			}

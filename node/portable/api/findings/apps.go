@@ -30,7 +30,8 @@ var (
 		"let the app's user write there, or name another file; meshnode logs has the lines all the same")
 	SplitData = Kind{api.FindingSplitData, warning,
 		"{app} runs on {servers}, but each server sees only its own files: {paths} (on {nodes})",
-		"use a database server or object storage, or bring the app and its files to one server: meshnode data move {app}"}
+		"list them under scratch_paths if the app makes them again, use a database server or object storage, " +
+			"or bring the app and its files to one server: meshnode data move {app}"}
 	StrandedData = Kind{api.FindingStrandedData, warning, "{app} runs on {servers} without the files that it wrote on {nodes}: {paths}",
 		"bring them together: meshnode data move {app}"}
 	LocalData = Kind{"local_data", note, "{check}",

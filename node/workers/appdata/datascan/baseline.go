@@ -23,6 +23,7 @@ const (
 type Baseline struct {
 	times   map[string]int64 // of each file, in Unix milliseconds
 	folders map[string]content
+	styles  map[string]bool // the names of the styles that are compiled, without extensions
 	appDir  string
 	since   time.Time // in place of times
 	isHome  bool      // nothing is linked there, so data may lie among any amount of code
@@ -33,7 +34,7 @@ type Baseline struct {
 
 // NewBaseline describes a release by the modification times of its files. The app runs in its folder appDir.
 func NewBaseline(times map[string]int64, appDir string) *Baseline {
-	b := &Baseline{times: make(map[string]int64), folders: make(map[string]content), appDir: appDir}
+	b := &Baseline{times: make(map[string]int64), folders: make(map[string]content), styles: make(map[string]bool), appDir: appDir}
 	b.markFolders(path.Clean(appDir), programs)
 	for rel, mtime := range times {
 		if IsInstalled(rel) && !isNamedLikeDatabase(rel) {
@@ -41,6 +42,9 @@ func NewBaseline(times map[string]int64, appDir string) *Baseline {
 		}
 		rel = strings.Clone(rel) // the caller's paths may share one large allocation
 		b.times[rel] = mtime
+		if isOneOf(path.Ext(rel), styleSources) {
+			b.styles[strings.TrimSuffix(path.Base(rel), path.Ext(rel))] = true
+		}
 		b.markFolders(path.Dir(rel), classifyDeployed(rel))
 	}
 	return b
@@ -85,10 +89,14 @@ func (b *Baseline) HasProgram(rel string) bool {
 	return isDeployed && IsProgram(rel)
 }
 
-// hasSource reports whether the release has a file beside this one from which it is compiled, like style.less for style.css.
+// hasSource reports whether the release has a file from which this one is compiled, like style.less for style.css.
 func (b *Baseline) hasSource(rel string) bool {
 	stem := strings.TrimSuffix(rel, ".map")
 	stem = strings.TrimSuffix(stem, path.Ext(stem))
+	if strings.Contains(path.Base(rel), ".css") && isBelowOneOf(rel, publicFolders) && b.styles[path.Base(stem)] {
+		return true
+	}
+
 	for ext := range strings.FieldsSeq(sourceExtensions) {
 		if _, isDeployed := b.times[stem+ext]; isDeployed && stem+ext != rel {
 			return true

@@ -24,6 +24,8 @@ const (
 // zone is what the names of a file's folders say about it.
 type zone struct{ isOutput, isScratch, isLog, isData, isUpload bool }
 
+func (z zone) isCache() bool { return z.isScratch && z.isLog }
+
 func (z zone) enter(name string) zone {
 	switch {
 	case isUploadFolder(name):
@@ -107,25 +109,33 @@ func isHalfSaved(f file) bool {
 
 // holdsUploads reports whether even the files that look like code count as uploads where a file is.
 func (b *Baseline) holdsUploads(f file) bool {
-	return f.zone.isUpload && !f.zone.isOutput && b.isExact() && !b.HasPrograms(path.Dir(f.rel))
+	isForUploads := f.zone.isUpload && !f.zone.isOutput
+	return isForUploads && b.isExact() && !b.HasPrograms(path.Dir(f.rel))
 }
 
 func (b *Baseline) isProgram(f file) bool {
 	parent := path.Dir(f.rel)
-	isManifest := isOneOf(f.name(), manifestFiles) && (parent == "." || b.HasPrograms(parent) || f.zone.isOutput)
+	isAmongPrograms := parent == "." || b.HasPrograms(parent) || f.zone.isOutput
+	isManifest := isAmongPrograms && isOneOf(f.name(), manifestFiles)
 	return isManifest || isOneOf(path.Ext(f.rel), programExtensions)
 }
 
 func (b *Baseline) isCode(f file) bool {
 	_, isDeployed := b.times[f.rel]
-	isTemplate := isDeployed && IsCode(f.rel) && b.started != nil
-	return b.isProgram(f) || isOneOf(path.Ext(f.rel), assetExtensions) || b.isGenerated(f) || isTemplate
+	mayBeRendered := f.zone.isCache() || (isDeployed && b.started != nil)
+	isAsset := isOneOf(path.Ext(f.rel), assetExtensions) || b.isGenerated(f)
+	return b.isProgram(f) ||
+		isAsset ||
+		(mayBeRendered && IsCode(f.rel))
 }
 
 // isGenerated reports whether a file has the name of a build's output, and is where a build would put it.
 func (b *Baseline) isGenerated(f file) bool {
 	parent := path.Dir(f.rel)
-	isInPlace := parent == "." || b.folders[parent] >= pages || f.zone.isOutput || isBelowOneOf(f.rel, publicFolders)
+	isInPlace := parent == "." ||
+		b.folders[parent] >= pages ||
+		f.zone.isOutput ||
+		isBelowOneOf(f.rel, publicFolders)
 	return isInPlace && isOneOf(f.name(), generatedFiles)
 }
 
@@ -134,7 +144,7 @@ func (b *Baseline) isGenerated(f file) bool {
 func (b *Baseline) isRegenerated(f file) bool {
 	_, wasStarted := b.started[f.rel]
 	switch {
-	case b.HasProgram(f.rel), b.hasSource(f.rel), b.isFromStart(f):
+	case b.HasProgram(f.rel), b.hasSource(f.rel), b.isFromStart(f), f.zone.isCache():
 		return true
 	case b.isProgram(f):
 		return wasStarted || f.zone.isOutput || f.zone.isScratch

@@ -33,7 +33,8 @@ const (
 const (
 	programExtensions = ".js .cjs .mjs .jsx .ts .cts .mts .tsx .vue .svelte .py .pyc .rb .php .go .class .node .wasm .tsbuildinfo"
 	assetExtensions   = ".css .map .webmanifest"
-	sourceExtensions  = ".ts .tsx .jsx .coffee .scss .sass .less .styl"
+	sourceExtensions  = ".ts .tsx .jsx .coffee " + styleSources
+	styleSources      = ".scss .sass .less .styl"
 	manifestFiles     = "package.json package-lock.json pnpm-lock.yaml tsconfig.json"
 	generatedFiles    = `index.html manifest.json asset-manifest.json robots.txt sitemap.xml swagger.json swagger-output.json
 		swagger-spec.json openapi.json openapi.yaml schema.gql schema.graphql`
@@ -74,7 +75,10 @@ func isFrameworkOutput(rel string) bool {
 }
 
 func isLocalFile(name string) bool {
-	return isOneOf(name, toolFiles) || isCache(name) || logRE.MatchString(name) || halfSavedRE.MatchString(name)
+	return isOneOf(name, toolFiles) ||
+		isCache(name) ||
+		logRE.MatchString(name) ||
+		halfSavedRE.MatchString(name)
 }
 
 func isUploadFolder(name string) bool {
@@ -118,6 +122,9 @@ func IsInstalled(rel string) bool {
 	return strings.Contains("/"+rel, "/node_modules/") || spec.Within(rel, spec.ToolsFolder)
 }
 
+// IsCache reports whether a path is named like a cache, or lies in one.
+func IsCache(rel string) bool { return slices.ContainsFunc(strings.Split(rel, "/"), isCache) }
+
 // IsTemporary reports whether a file is named like one that the app will rename once it is whole.
 func IsTemporary(rel string) bool {
 	return halfSavedRE.MatchString(rel) || isBelowOneOf(rel, tempFolders)
@@ -127,5 +134,8 @@ func IsTemporary(rel string) bool {
 func IsNamedLocal(rel string) bool {
 	name := path.Base(rel)
 	isFolder := isOneOf(name, logFolders+" pids "+packageFolders+" "+frameworkFolders)
-	return isFolder || isLocalFile(name) || isLock(name) || isFrameworkOutput(rel)
+	return isFolder ||
+		isLocalFile(name) ||
+		isLock(name) ||
+		isFrameworkOutput(rel)
 }

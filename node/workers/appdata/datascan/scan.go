@@ -128,9 +128,11 @@ func (s *scanner) scanFolder(dir *rights.Folder, rel string, z zone) (t tally) {
 		}
 		s.scanEntry(dir, path.Join(rel, name), z, &t)
 
-		hasNoOutput := t.kept > sampleSize && t.output == 0 && (z.isLog || z.isScratch || len(t.data)+len(t.fromBoot) > 0)
+		isKindKnown := z.isLog || z.isScratch || len(t.data)+len(t.fromBoot) > 0
+		hasNoOutput := t.kept > sampleSize && t.output == 0 && isKindKnown
 		isCertainData := z.isData && !z.isOutput && len(t.data) > 0
-		if (hasNoOutput || isCertainData) && (s.only != "" || s.canLinkWhole(rel, z, t)) {
+		isSettled := hasNoOutput || isCertainData
+		if isSettled && (s.only != "" || s.canLinkWhole(rel, z, t)) {
 			return t.join(rel)
 		}
 	}
@@ -181,7 +183,8 @@ func (s *scanner) scanSubfolder(parent *rights.Folder, rel string, z zone, t *ta
 	budget := s.budget
 	t.add(s.scanFolder(dir, rel, z))
 	isEmpty := s.budget == budget
-	if isEmpty && z.isData && !z.isScratch && !z.isOutput && !IsNamedLocal(rel) {
+	isForLastingData := z.isData && !z.isScratch && !z.isOutput
+	if isEmpty && isForLastingData && !IsNamedLocal(rel) {
 		s.result.EmptyFolder = rel
 	}
 }
@@ -197,7 +200,8 @@ func (s *scanner) isSkipped(rel string, z zone, has func(name string) bool) bool
 	case s.isHome && isOneOf(name, homeToolNames), !s.isExact() && IsNamedLocal(rel):
 		return true
 	}
-	return has("pyvenv.cfg") || (name == "vendor" && (has("autoload.php") || has("modules.txt") || has("bundle")))
+	isVendored := name == "vendor" && slices.ContainsFunc([]string{"autoload.php", "modules.txt", "bundle"}, has)
+	return isVendored || has("pyvenv.cfg")
 }
 
 func (s *scanner) countFile(f file, t *tally) {
@@ -239,8 +243,10 @@ func (s *scanner) countOutput(f file, t *tally) {
 
 	_, isDeployed := s.times[f.rel]
 	_, wasStarted := s.started[f.rel]
-	isChangedLater := (isDeployed || wasStarted) && (s.started == nil || !s.isFromStart(f))
-	if isChangedLater && IsCode(f.rel) && !f.zone.isOutput && len(s.result.ChangedCode) < fewPaths {
+	mayBeLater := s.started == nil || !s.isFromStart(f)
+	isChangedLater := mayBeLater && (isDeployed || wasStarted)
+	isSource := IsCode(f.rel) && !f.zone.isOutput
+	if isChangedLater && isSource && len(s.result.ChangedCode) < fewPaths {
 		s.result.ChangedCode = append(s.result.ChangedCode, f.rel)
 	}
 }
@@ -248,11 +254,12 @@ func (s *scanner) countOutput(f file, t *tally) {
 // summarize drops what has been built with a folder's code, and names the folder in place of its files if it can be linked as a whole.
 func (s *scanner) summarize(rel string, z zone, t tally) tally {
 	isNewFolder := rel != "" && s.folders[rel] == nothing && !s.isHome
-	isMostlyCode := isNewFolder && !z.isData && t.output > len(t.fromBoot)
+	isMadeByApp := (isNewFolder && !z.isData) || z.isCache()
+	isMostlyCode := isMadeByApp && t.output > len(t.fromBoot)
 	if t.output > 0 && (z.isOutput || isMostlyCode) {
 		t.fromBoot = nil
 	}
-	if t.output > 0 && (z.isOutput || isNewFolder) && (!z.isData || z.isOutput) {
+	if t.output > 0 && (z.isOutput || isMadeByApp) {
 		t.mustStay = true
 	}
 
@@ -275,7 +282,7 @@ func (s *scanner) canLinkWhole(rel string, z zone, t tally) bool {
 	case z.isData || len(t.data)+len(t.fromBoot)+len(t.local)+t.links > fewPaths:
 		return true
 	case z.isLog:
-		return !z.isScratch // a cache may yet get programs
+		return !z.isCache() // that may yet get pages or programs
 	}
 	isGeneral := isOneOf(path.Base(rel), publicFolders+" "+outputFolders+" "+tempFolders)
 	return s.folders[rel] < pages && (t.hasOwnFile || !isGeneral)

@@ -78,8 +78,8 @@ func TestLogsAndCachesAreLocal(t *testing.T) {
 		{"server.js", "app.log app.log.1.gz cache.db ledger/payments.log logs/a/b tmp/part draft.tmp",
 			"app.log app.log.1.gz cache.db draft.tmp ledger logs tmp"},
 		{"server.js db.json", "a.pid a.lock .db.json.tmp db.json~ .cache/a .next/trace py/pyvenv.cfg py/a", ""},
-		{"server.js", "cache/page.js cache/page.html", "cache/page.html"},
-		{"server.js", "logs/app.log logs/app.pid cache/a.html", "cache/a.html logs/app.log"},
+		{"server.js", "cache/page.js cache/page.html cache/1.png", "cache/1.png"},
+		{"server.js", "logs/app.log logs/app.pid cache/a", "cache/a logs/app.log"},
 		{"server.js", "data/a.log data/orders.json", ""},
 	} {
 		dir, times := makeFolder(t, c.deployed, c.written)
@@ -90,7 +90,7 @@ func TestLogsAndCachesAreLocal(t *testing.T) {
 }
 
 func TestOnlyCodeFromTheStartIsOutput(t *testing.T) {
-	dir, times := makeFolder(t, "server.js public/app.js public/site.less",
+	dir, times := makeFolder(t, "server.js public/app.js styles/site.less",
 		"dist/a1.js xq/main.js xq/lib.js xq/logo.png public/built.css public/theme.css swagger.json db.json")
 	baseline := NewBaseline(times, "")
 	baseline = baseline.WithStarted(ListStarted(dir, baseline))

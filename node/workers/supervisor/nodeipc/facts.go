@@ -44,11 +44,12 @@ func (f *Family) Facts() (sum Facts) {
 		if facts.At.IsZero() {
 			continue
 		}
+		subscribes := sum.HasBroker != sum.OnlyCaches || facts.HasBroker != facts.OnlyCaches
 		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages),
 			IsCommonJS:      facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
 			SpeaksHTTP:      facts.SpeaksHTTP && (sum.SpeaksHTTP || sum.At.IsZero()),
 			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker,
-			OnlyCaches: (sum.OnlyCaches || facts.OnlyCaches) && sum.OnlyCaches == sum.HasBroker && facts.OnlyCaches == facts.HasBroker,
+			OnlyCaches: !subscribes && (sum.HasBroker || facts.HasBroker),
 			HasTimer:   sum.HasTimer || facts.HasTimer, WatchesTimers: facts.WatchesTimers,
 			DebugPort: facts.DebugPort, At: facts.At}
 	}
