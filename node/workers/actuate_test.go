@@ -114,9 +114,9 @@ func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 		if _, err := st.Apply(t.Context(), fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any}}); err != nil {
 			t.Fatal(err)
 		}
-		calls := 0
+		calls, data := 0, appdata.NewStore(appdata.Options{Logger: hclog.NewNullLogger()})
 		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(),
-			Files: &delivery.Delivery{Data: new(appdata.Store)}, Data: new(appdata.Store),
+			Files: &delivery.Delivery{Data: data}, Data: data,
 			Secrets: func(spec.App) ([]string, error) { calls++; return nil, errors.New("sealed") }})
 		w.Do(reconcile.Step{App: "web"})
 		if calls != 1 {

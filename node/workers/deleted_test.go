@@ -59,7 +59,8 @@ func TestSlotsFollowAnAppAndNotItsNamesake(t *testing.T) {
 	view, log := &cluster.View{Node: "h1", ID: "h1-1", Store: st}, hclog.NewNullLogger()
 	plane := &dataplane.Plane{Supervisor: supervisor.New(supervisor.Options{Dir: t.TempDir(), Keeper: k, Logger: log})}
 	defer plane.Supervisor.Close(context.Background())
-	w := New(Options{Cluster: view, Plane: plane, Files: &delivery.Delivery{}, Data: new(appdata.Store), Logger: log, Cores: 8,
+	data := appdata.NewStore(appdata.Options{Logger: log})
+	w := New(Options{Cluster: view, Plane: plane, Files: &delivery.Delivery{}, Data: data, Logger: log, Cores: 8,
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
 	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
 	app = st.State().Apps.Get("job")

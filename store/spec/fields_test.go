@@ -89,7 +89,8 @@ func TestCopiesShareNoMemory(t *testing.T) {
 
 func TestEveryFieldOfAnAppCounts(t *testing.T) {
 	const noSetting = "Standing Bundle.Files Bundle.Bytes Bundle.Revision Bundle.By Bundle.Build Saved.Marks Process.AsRead "
-	const noProcess = noSetting + "Workers Stopped Order Namespace Process.Environment Saved Brought Balance Clients Web Placement Wave"
+	const noProcess = noSetting + "Workers Stopped Order Namespace Process.Environment Saved Brought Prefers " +
+		"Balance Clients Web Placement Wave"
 	const scaled = "Workers Stopped Care.Placement Standing.Learned Standing.Borrowed Standing.Placed Standing.Ran"
 	eachField(func(path string, a App) {
 		equal(t, path+" is taken by Scaled", !reflect.DeepEqual(App{}.Scaled(a), App{}), isUnder(path, scaled))

@@ -396,6 +396,7 @@ func (f *fakeNode) routes() []api.Route {
 		api.OpReleases.Handle(f.releasesOf), api.OpRollback.Handle(f.rollback),
 		api.OpStart.Handle(f.start), api.OpReload.Handle(f.reload), api.OpStop.Handle(f.stop), api.OpDelete.Handle(f.delete),
 		api.OpScale.Handle(f.scale), api.OpMatchSecrets.Handle(f.kept),
+		api.OpContested.Handle(func(context.Context, api.Request, spec.Bundle) ([]string, error) { return nil, nil }),
 		api.OpApps.Handle(f.appsIn), api.OpProjects.Handle(f.projects), always(api.OpChooseNode, api.NodeChoice{}),
 		always(api.OpTryFiles, api.TrialResult{}), api.OpBackup.Handle(f.backup), always(api.OpDatabases, nil),
 		sealingRoute(), openingRoute(),

@@ -18,7 +18,7 @@ func TestVerbsPrintTheSameWarnings(t *testing.T) {
 		name, keys, flags, want string
 		findings                []api.Look
 	}{
-		{name: "job on two servers", keys: `autorestart: false, cron_restart: "@daily"`, flags: "-no-autorestart -cron @daily",
+		{name: "job on two servers", keys: `autorestart: false, cron_restart: "@daily", total: 0`, flags: "-no-autorestart -cron @daily",
 			want: "warning: app runs 2 times at once on its schedule (@daily), on 2 servers"},
 		{name: "open service port", keys: "listen: 6379", flags: "-port 6379",
 			want: "warning: app: port 6379 (Redis) is open to the network"},

@@ -50,11 +50,11 @@ func TestAllWrittenFilesAreLeft(t *testing.T) {
 	addStore(t, d)
 	app, worker := unpackShop(t, d, "db.json")
 	left, shared := d.Data.ParallelPath(d.Data.ReleaseDir(app), "left"), d.Data.SharedDir(app)
-	write(t, left+"/cache/a.jpg", "of an earlier use of the folder")
-	runWorker(t, d, worker, "cache/a.jpg", "logs/3.log", "db.json", "uploads/geocache.jpg")
+	write(t, left+"/.cache/a.jpg", "of an earlier use of the folder")
+	runWorker(t, d, worker, ".cache/a.jpg", "logs/3.log", "db.json", "uploads/geocache.jpg")
 	d.collector.collectGarbage(&spec.Cluster{ID: "c"})
-	expectText(t, "data", left+"-2/cache/a.jpg", left+"/logs/3.log", shared+"/db.json", shared+"/uploads/geocache.jpg")
-	expectText(t, "of an earlier use of the folder", left+"/cache/a.jpg")
+	expectText(t, "data", left+"-2/.cache/a.jpg", shared+"/logs/3.log", shared+"/db.json", shared+"/uploads/geocache.jpg")
+	expectText(t, "of an earlier use of the folder", left+"/.cache/a.jpg")
 	if pathExists(left+"/server.js") || pathExists(d.Data.ReleaseDir(app)) {
 		t.Error("a deployed file is kept")
 	}
