@@ -94,6 +94,12 @@ func (f *Flags) IsSet(name string) bool {
 	return slices.ContainsFunc(f.record.flags, func(t rawFlag) bool { return slices.Contains(names, t.name) })
 }
 
+// IsReset reports whether a flag was given an empty value.
+func (f *Flags) IsReset(name string) bool {
+	names := flagAliases(name)
+	return slices.ContainsFunc(f.record.flags, func(t rawFlag) bool { return t.arg == "" && slices.Contains(names, t.name) })
+}
+
 // flagAliases returns all names of a flag, the canonical one first, or nil if the flag is unknown.
 func flagAliases(flag string) []string {
 	for _, o := range Options() {

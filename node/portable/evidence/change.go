@@ -76,14 +76,17 @@ func listUnaccepted(app spec.App, servers int) []spec.Clue {
 	})
 }
 
-// WithGuard returns the clues with or without the mark that has servers look for new state in a release's workers.
+// WithGuard returns the clues with the mark that says whether new state refuses a release.
 func WithGuard(clues []spec.Clue, isOn bool) []spec.Clue {
-	clues = filter(clues, func(c spec.Clue) bool { return c.Kind != guarded })
+	clues = filter(clues, func(c spec.Clue) bool { return c.Kind != guarded && c.Kind != decided })
 	if isOn {
-		clues = append(clues, spec.Clue{Kind: guarded})
+		return append(clues, spec.Clue{Kind: guarded})
 	}
-	return clues
+	return append(clues, spec.Clue{Kind: decided})
 }
+
+// IsDecided reports whether the operator had named an app's number of workers at its last release.
+func IsDecided(app spec.App) bool { return hasKind(app.Scaling.Clues, decided) }
 
 // IsGuarded reports whether a server may refuse an app's release for new state.
 func IsGuarded(app spec.App) bool {

@@ -37,6 +37,7 @@ const (
 	ownCode      = "own-code"     // no framework or database server explains its timers
 	accepted     = "accepted"     // the operator takes the risk that its source names
 	guarded      = "guarded"      // the operator has named no number of workers, so new state refuses a release
+	decided      = "decided"      // the operator has named one
 	held         = "held"         // why the app has not spread to a new server
 	unused       = "unused"       // the running worker has disproved the clue from this package
 )

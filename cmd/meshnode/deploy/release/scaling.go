@@ -42,7 +42,11 @@ func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) error {
 // listClues returns the signs of state in the release of one of the apps.
 func (d *draft) listClues(i int, apps []spec.App) []spec.Clue {
 	app, old := apps[i], d.folder.Current[apps[i].Name]
+	isGuarded := !d.hasOwnNumber(app, old)
 	if app.SameProcess(old) && app.Web.IsHTTP() == old.Web.IsHTTP() {
+		if d.flags.IsSet("i") || d.flags.IsSet("total") {
+			return evidence.WithGuard(old.Scaling.Clues, isGuarded)
+		}
 		return old.Scaling.Clues
 	}
 
@@ -53,7 +57,19 @@ func (d *draft) listClues(i int, apps []spec.App) []spec.Clue {
 	}
 	clues = evidence.DropHandled(clues, app, apps)
 	clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
-	return evidence.WithGuard(clues, !d.namesNumber(app))
+	return evidence.WithGuard(clues, isGuarded)
+}
+
+// hasOwnNumber is namesNumber, also for the flag of an earlier deploy. Without an app file, that lasts.
+func (d *draft) hasOwnNumber(app, old spec.App) bool {
+	switch {
+	case app.Workers > 1, app.Placement.Total > 0:
+		return true
+	case d.flags.IsReset("i"), d.flags.IsReset("total"):
+		return false
+	}
+	isKept := !d.isFile && evidence.IsDecided(old) && old.Placement.Total == 0
+	return d.namesNumber(app) || (isKept && app.Workers == 0)
 }
 
 // checkNewState refuses a release whose packages would not work on the workers that the app has.
