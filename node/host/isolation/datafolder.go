@@ -23,7 +23,7 @@ func holdsProjectFiles(name string) bool {
 func isNodeEntry(e fs.DirEntry) bool {
 	if e.IsDir() || e.Type() == fs.ModeSymlink {
 		return holdsProjectFiles(e.Name()) ||
-			slices.Contains([]string{"raft", "logs", "chunks", "ledgers", "usage", "left", "assets", "steps"}, e.Name())
+			slices.Contains([]string{"raft", "logs", "chunks", "ledgers", "usage", "starts", "left", "assets", "steps"}, e.Name())
 	}
 	return !strings.HasPrefix(e.Name(), ".")
 }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	startedFolder = usageFolder + "/.started"
+	startedFolder = "starts"
 	// maxStartedFiles limits a record. A start that writes more is a build, and all written code then counts as its output.
 	maxStartedFiles = 20_000
 )
