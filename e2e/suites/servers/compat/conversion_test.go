@@ -112,6 +112,8 @@ func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
 
 	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".env"), "KEY=fresh\n")
 	p.change("shop")
+	project.ExpectText(t, p.deploy(now, "shop", 2), "runs with .env", "add the line !/.env")
+	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".meshnodeignore"), "!/.env\n")
 	project.ExpectText(t, p.deploy(now, "shop", 2), "nothing was changed", "-isolate", "user: root and own_port: true")
 	p.expect("shop", 3000, "/env", "KEY=leaked\nOLD=1\n")
 
@@ -123,7 +125,7 @@ func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
 		t.Errorf("the converted project reads the node's files: %+v", r)
 	}
 	n.Must("rollback", "shop")
-	p.expect("shop", 80, "/env", "KEY=fresh\nOLD=1\n")
+	p.expect("shop", 80, "/env", "KEY=fresh\n")
 	p.expect("shop", 80, "/", "mn-shop")
 	p.expect("shop", 3000, "/", "")
 	p.deploy(now, "shop", 0)
