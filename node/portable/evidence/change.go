@@ -3,6 +3,7 @@ package evidence
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -136,20 +137,35 @@ func Hold(app spec.App, servers []string, reason string) spec.App {
 	app = app.Clone().WithOverride(spec.ServersOverride, true)
 	app.Placement.Nodes = servers
 	app.Scaling.Clues = append(filter(app.Scaling.Clues, func(c spec.Clue) bool { return c.Kind != held }),
-		spec.Clue{Kind: held, Source: spec.Clip(reason, maxReasonBytes)})
+		spec.Clue{Kind: held, Source: sumServers(servers) + spec.Clip(reason, maxReasonBytes)})
 	return app
 }
 
 const maxReasonBytes = 300
 
+// sumServers begins the source of the clue, by which a hold is told from a later choice of the operator.
+func sumServers(servers []string) string {
+	return fmt.Sprintf("%08x ", crc32.ChecksumIEEE([]byte(strings.Join(servers, " "))))
+}
+
+// ExplainHold returns why an app has its servers, or "" unless Hold has chosen them.
+func ExplainHold(app spec.App) string {
+	for _, c := range app.Scaling.Clues {
+		if reason, isCurrent := strings.CutPrefix(c.Source, sumServers(app.Placement.Nodes)); isCurrent && c.Kind == held {
+			return reason
+		}
+	}
+	return ""
+}
+
 // DescribeHold says why an app has not spread to a server that has joined.
 func DescribeHold(app spec.App, hasSiblings bool) Message {
-	i := slices.IndexFunc(app.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == held })
-	if i < 0 || len(app.Placement.Nodes) == 0 {
+	reason := ExplainHold(app)
+	if reason == "" {
 		return Message{}
 	}
 
 	servers := strings.Join(app.Placement.Nodes, ", ")
-	return Message{What: fmt.Sprintf("%s stays on %s, because %s", app.Name, servers, app.Scaling.Clues[i].Source),
+	return Message{What: fmt.Sprintf("%s stays on %s, because %s", app.Name, servers, reason),
 		Remedy: "when it no longer needs that, use all servers: " + formatChange(app, hasSiblings, "-on-node= -split-data")}
 }

@@ -151,7 +151,7 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 // Update returns the clues of a new release, given those of its packages and the project's data on the servers.
 func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
 	clues = append(clues, filter(old.Scaling.Clues, func(c spec.Clue) bool {
-		return c.Kind == accepted || (c.Kind == held && len(old.Placement.Nodes) > 0)
+		return c.Kind == accepted || (c.Kind == held && ExplainHold(old) != "")
 	})...)
 	if !old.IsLimited() { // the leader looks at no worker, so nothing would ever remove a fact
 		return append(clues, filter(old.Scaling.Clues, func(c spec.Clue) bool { return c.Kind == formerFiles || c.Kind == unused })...)

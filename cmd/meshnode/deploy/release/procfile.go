@@ -135,11 +135,16 @@ func (d *draft) addProcfileApps(ctx context.Context,
 
 // limitProcfileRotation takes a new process to have had what the main app had.
 func (d *draft) limitProcfileRotation() {
+	main := d.folder.Current[project.MainApp(d.folder.Apps)]
+	if main.Name == "" {
+		return
+	}
+
 	before := slices.Clone(d.folder.Apps)
 	for i, app := range before {
 		old, isKnown := d.folder.Current[app.Name]
 		if !isKnown {
-			old = d.folder.Current[project.MainApp(d.folder.Apps)]
+			old = main
 		}
 		old.Name = app.Name
 		before[i] = old

@@ -9,6 +9,7 @@ import (
 
 	"meshnode/node/portable/api"
 	"meshnode/node/portable/appfile"
+	"meshnode/node/portable/evidence"
 	"meshnode/store/spec"
 )
 
@@ -19,6 +20,10 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 	current := d.inheritProjectSettings()
 	withoutFlags := slices.Clone(p.Apps)
 	for i, app := range p.Apps {
+		if old := current[app.Name]; evidence.ExplainHold(old) != "" && slices.Contains(d.file.keys[app.Name], spec.ServersOverride) {
+			current[app.Name] = old.WithOverride(spec.ServersOverride, false) // no flag has set it, so the file decides
+		}
+
 		resolved, _ := appfile.Resolve(current[app.Name], appfile.Given{File: &app}) // ResolveSettings reports the error
 		withoutFlags[i] = resolved.App
 	}

@@ -62,6 +62,8 @@ func TestDeploy(t *testing.T) {
 
 	begun := time.Now()
 	fourth := l.AddHost().Start("-join", nodes[0].IP)
+	fourth.Voters(20*time.Second, 4, 3)
+	nodes[0].Must("change", "shop", "-on-node=", "-split-data") // one server has its upload, so it has not spread
 	lab.Eventually(t, 20*time.Second, func() error {
 		ws, err := fourth.Workers()
 		if err == nil && !hasReadyWorker(ws, fourth.Name) {

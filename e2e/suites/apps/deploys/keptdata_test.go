@@ -99,7 +99,8 @@ func TestUndeclaredDataIsKeptAndSaved(t *testing.T) {
 	s.Write("public/app.js", "new")
 	s.Write("db.json", "another seed")
 	project.ExpectText(t, s.Release("2", 0, "-dry-run"), "keep ~/.config/shop, db.json, public/uploads")
-	project.ExpectText(t, s.Release("2", 0), "both changed db.json: the app's version is used")
+	project.ExpectText(t, s.Release("2", 2), "-prefer-app db.json")
+	project.ExpectText(t, s.Release("2", 0, "-prefer-app", "db.json"), "both changed db.json: the app's version is used")
 	s.files["public/app.js"] = "new"
 	s.save("public/uploads/b.png", "b")
 	s.save("notes/1", "note")

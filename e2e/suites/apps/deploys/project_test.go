@@ -96,8 +96,9 @@ func TestReloadedStepStaysAStep(t *testing.T) {
 func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
 	p, _ := newProject(t, 1, project.Migration, shopApp)
 	p.Release("1", 0)
-	p.N.Must("stop", "all")
-	p.Apps(project.Migration, shopApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
+	p.Apps(project.Migration, mailerApp)
+	p.Release("1", 0)                                                                          // this stops shop until a deploy lists it again
+	p.Apps(project.Migration, mailerApp, shopApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
 	p.Release("2", 0, "-detach")
 	suite.AwaitOutput(t, p.N, "shop is being rolled out", "status")
 	r := p.N.Run("rollback", "shop")
@@ -131,10 +132,11 @@ func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
 	}
 }
 
-func TestFirstDeployWarnsOfWhatItMayMiss(t *testing.T) {
+func TestFailedFirstDeployKeepsItsSecret(t *testing.T) {
 	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, instances: 1, autorestart: false", shopApp)
 	project.ExpectText(t, p.Release("1-breaks-migrate", 2, "-secret-env", "GREETING=!"), "For a migration, set total: 1")
-	project.ExpectText(t, p.Release("2", 0), "the new app shop lacks GREETING")
+	p.Release("2", 0)
+	p.ExpectAnswer(3000, "/", "2!")
 }
 
 func TestRollbackNamesThePasswordThatItRemoves(t *testing.T) {

@@ -27,6 +27,8 @@ func TestChangeNeedsNoSource(t *testing.T) {
 	}
 	nodes[1].Must("change", "shop", "-secret-env", "GREETING= secret")
 	p.ExpectAnswer(3000, "/", "1 secret")
+	p.ExpectAnswer(3001, "/", "1")
+	nodes[1].Must("change", "shop", "-only", "mailer", "-secret-env", "GREETING= secret")
 	p.ExpectAnswer(3001, "/", "1 secret")
 	for _, n := range nodes {
 		p.N.Must("change", "mailer", "-on-node", n.Name)

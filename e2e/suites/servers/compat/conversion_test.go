@@ -113,7 +113,9 @@ func TestOldProjectsStopOnceAtTheirDeploy(t *testing.T) {
 	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".env"), "KEY=fresh\n")
 	p.change("shop")
 	project.ExpectText(t, p.deploy(now, "shop", 2), "runs with .env", "add the line !/.env")
-	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".meshnodeignore"), "!/.env\n")
+	for _, folder := range p.folders {
+		fixture.WriteFile(t, filepath.Join(folder, ".meshnodeignore"), "!/.env\n")
+	}
 	project.ExpectText(t, p.deploy(now, "shop", 2), "nothing was changed", "-isolate", "user: root and own_port: true")
 	p.expect("shop", 3000, "/env", "KEY=leaked\nOLD=1\n")
 

@@ -28,7 +28,8 @@ func TestDeployPageCommands(t *testing.T) {
 	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]
 	p.Write("meshnode.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off"))
 	p.Write("staging.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off, basic_auth: { ann: secret }"))
-	for name, text := range map[string]string{"migrate.js": "", "report.js": "", "mailer.js": "setInterval(() => {}, 1000)"} {
+	for name, text := range map[string]string{"migrate.js": "", "report.js": "", "jwt.pem": "key",
+		"mailer.js": "setInterval(() => {}, 1000)"} {
 		p.Write(name, text)
 	}
 	for i := range 4 { // the page rolls back to release 3

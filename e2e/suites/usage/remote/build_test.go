@@ -50,8 +50,9 @@ func TestServerBuildsWhatDoesNotFit(t *testing.T) {
 	m := newLaptop(t, l, nodes[0])
 	m.useCertificate("admin", nodes[0])
 	m.writeMacProject()
-	m.expect("TOKEN=t0ken meshnode deploy -settle 0 -i 1 -on-node h2 -user nobody -secret-env TOKEN -build 'npm run build'", 0,
-		"@lib was installed for darwin", "so a server installs and builds", "are not uploaded: dist;", "npm ci",
+	m.expect("TOKEN=t0ken meshnode deploy -settle 0 -i 1 -on-node h2 -user nobody -secret-env TOKEN -build 'npm run build' "+
+		"-secret-env file:config/.env", 0,
+		"@lib was installed for darwin", "so a server installs and builds", "not in the commit: dist/;", "npm ci",
 		"by nobody with T0ken, policy 3, run 1")
 	m.expectAnswer(l, nodes[1], "installed old.js,server.js")
 	m.expect("meshnode exec shop cat config/.env", 0, "A=1")

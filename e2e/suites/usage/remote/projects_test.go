@@ -63,9 +63,7 @@ func TestWhatRunsIsWhatTheSourcesSay(t *testing.T) {
 	m.expect(commitAll+deployFast+"-i 1 -host shop.test -tls off", 0, "there is no node_modules here, so a server installs and builds")
 	m.expectPage(l, "/", "1,dep,production,1.2.3")
 
-	if out := m.expect("npm ci --offline --silent; npm run build; "+deployFast, 0); strings.Contains(out, "a server") {
-		t.Errorf("a current folder is built again:\n%s", out)
-	}
+	m.expect("npm ci --offline --silent; npm run build; "+deployFast, 0, "its result is reused", "unchanged")
 	write("2")
 	m.expect(deployFast, 0, "src/server.js is newer than dist, so a server installs and builds")
 	m.expectPage(l, "/", "2,dep,production,1.2.3")
@@ -92,7 +90,7 @@ func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
 	m, _, _ := newClone(t, 1, `"scripts": {"build": "echo migrate && mkdir -p dist && cp server.js dist", "start": "node dist/server.js"}`)
 	m.Write("server.js", serverScript("'web'"))
 	const deploy = "DB=postgres://db/shop " + deployFast + "-secret-env DB "
-	m.expect(commitAll+"npm run build; "+deploy+"-i 1 -host shop.test -tls off", 0)
+	m.expect(commitAll+"npm run build; CI=true "+deploy+"-i 1 -host shop.test -tls off", 0)
 	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
 	m.expect(deploy+"-build-on server -stage preview", 2, "production's DB", "-shared-env DB")
 	m.expect(deploy+"-build-on server -stage preview -same-secrets", 0)

@@ -84,7 +84,7 @@ func TestSSHIsEnough(t *testing.T) {
 	runWorkflow := func(version string) {
 		t.Helper()
 		m.SetVersion(version)
-		m.expect("meshnode deploy -settle 0 -i 1", 0, "context prod: ssh://root@", "shop: release")
+		m.expect("meshnode deploy -settle 0 -total 3", 0, "context prod: ssh://root@", "shop: release")
 		m.expect("meshnode status", 0, "h3", "shop")
 		m.expect(`meshnode exec shop -- node -p '"version " + require("./version")'`, 0, "version "+version)
 		logs := m.start("meshnode logs -f -n 0 shop")

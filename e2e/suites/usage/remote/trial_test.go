@@ -32,7 +32,7 @@ func TestDetectedSitesAreTried(t *testing.T) {
 	m.Write("Procfile", "web: node web.js\r reset-db: echo was reset $((1+1))\r")
 	m.Write("web.js", serverScript("(r.statusCode = 404, q.url)"))
 	const runTask = "meshnode exec shop -- sh -c 'echo was reset $((1+1))'"
-	m.expect("npm pkg delete scripts; "+deploySite+"-on-node h2 -build-on auto -env PORT=3000", 0, runTask)
+	m.expect("npm pkg delete scripts; rm -r dist; "+deploySite+"-on-node h2 -build-on auto -env PORT=3000", 0, runTask)
 	m.expect(runTask, 0, "was reset 2")
 	m.expect("meshnode describe shop-reset-db", 1)
 	m.expect("! meshnode describe shop | grep /other", 0)
