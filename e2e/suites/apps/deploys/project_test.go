@@ -97,7 +97,8 @@ func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
 	p, _ := newProject(t, 1, project.Migration, shopApp)
 	p.Release("1", 0)
 	p.Apps(project.Migration, mailerApp)
-	p.Release("1", 0)                                                                          // this stops shop until a deploy lists it again
+	p.Release("without shop", 0)
+
 	p.Apps(project.Migration, mailerApp, shopApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
 	p.Release("2", 0, "-detach")
 	suite.AwaitOutput(t, p.N, "shop is being rolled out", "status")
