@@ -94,16 +94,16 @@ func TestReloadedStepStaysAStep(t *testing.T) {
 }
 
 func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
-	p, _ := newProject(t, 1, project.Migration, shopApp)
+	p, _ := newProject(t, 1, shopApp, mailerApp)
 	p.Release("1", 0)
-	p.Apps(project.Migration, mailerApp)
-	p.Release("without shop", 0)
+	p.Apps(shopApp)
+	p.Release("without mailer", 0)
 
-	p.Apps(project.Migration, mailerApp, shopApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
+	p.Apps(shopApp, mailerApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
 	p.Release("2", 0, "-detach")
-	suite.AwaitOutput(t, p.N, "shop is being rolled out", "status")
+	suite.AwaitOutput(t, p.N, "mailer is being rolled out", "status")
 	r := p.N.Run("rollback", "shop")
-	if project.ExpectText(t, r, "shop: keeps release 2"); r.Code != 1 {
+	if project.ExpectText(t, r, "mailer: keeps release 2"); r.Code != 1 {
 		t.Errorf("exit %d", r.Code)
 	}
 }
