@@ -102,10 +102,7 @@ func TestRollbackOfAStoppedProjectNamesWhatStays(t *testing.T) {
 	p.Apps(shopApp, mailerApp+", wait_ready: true, listen_timeout: 600000") // it never gets ready
 	p.Release("2", 0, "-detach")
 	suite.AwaitOutput(t, p.N, "mailer is being rolled out", "status")
-	r := p.N.Run("rollback", "shop")
-	if project.ExpectText(t, r, "mailer: keeps release 2"); r.Code != 1 {
-		t.Errorf("exit %d", r.Code)
-	}
+	project.ExpectText(t, p.N.Must("rollback", "shop"), "mailer: release 1, no workers", "mailer did not run before the last deployment")
 }
 
 func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
